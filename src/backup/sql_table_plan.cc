@@ -8,6 +8,7 @@
 
 #include "base/utf8.h"
 #include "sql/catalog/building.h"
+#include "sql/catalog/collations.h"
 #include "sql/catalog/definitions.h"
 #include "sql/catalog/extension_members.h"
 #include "sql/catalog/layout.h"
@@ -46,6 +47,10 @@ class SqlTablePlanner {
   }
 
   Result<SqlTablePlan> Run() {
+    if (!sql::IsSameLocale(sql::LocaleOf(source_), sql::LocaleOf(target_))) {
+      return CannotRestoreTable(
+          "The table's database had another locale. Restore the whole keyspace with --as.");
+    }
     COT_ASSIGN(schema_, FindSchema(request_.schema));
     if (target_.IsTaken(schema_, request_.name) ||
         target_.FindEnum(schema_, request_.name) != nullptr ||

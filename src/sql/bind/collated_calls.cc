@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "sql/bind/text_rules.h"
 #include "sql/expr/collations.h"
 #include "sql/types/collation/collated.h"
 #include "sql/types/letter_case.h"
@@ -107,6 +108,10 @@ SqlResult<ExprPtr> CollatedCall(ExprPtr call, const CollationRules& rules) {
   const CollationEffect effect = CollationEffectOf(*call);
   if (rules.ascii_case && (effect == kLetterCase || effect == kIlike))
     call->call.function = AsciiVariant(call->call.function);
+  if (effect == kRegex && (rules.is_icu || rules.ascii_case)) {
+    call->call.function = FunctionInDialect(
+        *call, rules.is_icu ? RegexDialect::kIcuClasses : RegexDialect::kAsciiClasses);
+  }
   if (!rules.is_icu) return call;
   if (call->kind == Expr::Kind::kGreatest || call->kind == Expr::Kind::kLeast)
     return CollatedChoice(*call, rules);

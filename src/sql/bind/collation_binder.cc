@@ -8,6 +8,7 @@
 #include "base/feature.h"
 #include "sql/bind/collated_calls.h"
 #include "sql/bind/routine_binder.h"
+#include "sql/bind/text_rules.h"
 #include "sql/guard.h"
 #include "sql/parse/fields.h"
 #include "sql/types/collation/collated.h"
@@ -93,7 +94,7 @@ SqlResult<Oid> Binder::FindCollation(Nodes name, Oid type) {
   if (type != 0 && !IsCollatable(type))
     return std::unexpected(At(RefuseUncollatable(type).error(), -1));
   COT_ASSIGN(const CollationRules rules, RulesOfCollation(*session_.catalog, collation));
-  if (type != 0 && rules.is_icu && !HasSortKeys(type))
+  if (type != 0 && rules.is_icu && !IsLegacyCollation(collation) && !HasSortKeys(type))
     return std::unexpected(At(RefuseIcuFor(type).error(), -1));
   return collation == kDefaultCollation ? 0 : collation;
 }
@@ -164,7 +165,8 @@ SqlStatus CollationBinder::CheckFields(Oid type, std::int32_t modifier, Use use)
   const RowShapePtr shape = binder_.FieldsOf(type, modifier);
   if (shape == nullptr) return {};
   for (const Field& field : shape->fields()) {
-    COT_TRY(CheckField(field.collation, use));
+    if (IsCollatable(field.type))
+      COT_TRY(CheckField(ShownCollation(field.type, field.collation), use));
     COT_TRY(CheckFields(field.type, field.modifier, use));
   }
   return {};
@@ -176,7 +178,8 @@ SqlStatus CollationBinder::CheckFields(const Expr& value, Use use) const {
   if (!anonymous || value.arguments.empty()) return CheckFields(value.type, value.modifier, use);
   COT_TRY(CheckStack());
   for (const ExprPtr& part : value.arguments) {
-    if (value.kind == Expr::Kind::kRecord) COT_TRY(CheckField(DerivationOf(*part).stored(), use));
+    if (value.kind == Expr::Kind::kRecord && IsCollatable(part->type))
+      COT_TRY(CheckField(ShownCollation(part->type, DerivationOf(*part).stored()), use));
     COT_TRY(CheckFields(*part, use));
   }
   return {};
@@ -187,11 +190,12 @@ SqlResult<Oid> CollationBinder::KeyCollation(const Expr& value, Use use) const {
   const Derivation derived = DerivationOf(value);
   if (derived.strength == Strength::kConflict) return RefuseImplicitConflict();
   if (derived.is_unknown()) return RefuseIndeterminate("string comparison");
-  if (derived.oid == 0) return 0;
-  COT_ASSIGN(const CollationRules rules, RulesOf(derived.oid));
+  const Oid collation = EffectiveCollation(derived, value, value);
+  if (collation == 0) return 0;
+  COT_ASSIGN(const CollationRules rules, RulesOf(collation));
   if (!NeedsSortKeys(rules, use)) return 0;
   if (!HasSortKeys(value.type)) return RefuseIcuFor(value.type);
-  return derived.oid;
+  return collation;
 }
 
 ExprPtr CollationBinder::KeyBy(Oid collation, ExprPtr value) const {
@@ -222,6 +226,16 @@ SqlResult<ExprPtr> CollationBinder::ApplyToComparison(ExprPtr e, std::string_vie
   return e;
 }
 
+Oid CollationBinder::CollationOf(const Expr& e) const {
+  if (e.collation.oid != 0 || e.arguments.empty()) return e.collation.oid;
+  const Oid collation = EffectiveCollation(e.collation, *e.arguments.front(), *e.arguments.back());
+  if (collation == kCCollation) {
+    // Until format version 12, a name had the default collation.
+    return binder_.ignores_collate_ || HasVersion11TextRules(binder_.session_) ? 0 : collation;
+  }
+  return collation == 0 || IsSameLocale(LocaleOf(*binder_.session_.catalog), {}) ? 0 : collation;
+}
+
 SqlResult<ExprPtr> CollationBinder::Apply(ExprPtr e, std::string_view sign) {
   const bool chooses = e->kind == Expr::Kind::kGreatest || e->kind == Expr::Kind::kLeast;
   if (chooses || IsComparisonSign(sign)) {
@@ -231,7 +245,8 @@ SqlResult<ExprPtr> CollationBinder::Apply(ExprPtr e, std::string_view sign) {
   // The operations above it need not look at its arguments again.
   e->collation = derived;
   e->collation.is_set = true;
-  if (derived.oid == 0 && !derived.is_unknown()) return e;
+  const Oid collation = CollationOf(*e);
+  if (collation == 0 && !derived.is_unknown()) return e;
   if (sign.empty()) sign = SignOfFunction(e->call.function);
   const bool compares =
       IsComparisonSign(sign) && e->arguments.size() == 2 &&
@@ -241,12 +256,13 @@ SqlResult<ExprPtr> CollationBinder::Apply(ExprPtr e, std::string_view sign) {
     if (!DependsOnCollation(*e)) return e;
     return RefuseIndeterminate(fmt::format("{}() function", e->call.function->name));
   }
-  COT_ASSIGN(const CollationRules rules, RulesOf(derived.oid));
+  COT_ASSIGN(const CollationRules rules, RulesOf(collation));
   if (compares) return ApplyToComparison(std::move(e), sign, rules);
   const int location = e->location;
   SqlResult<ExprPtr> out = CollatedCall(std::move(e), rules);
   if (!out) return std::unexpected(binder_.At(std::move(out.error()), location));
   (*out)->collation = derived;
+  (*out)->collation.is_set = derived.is_set || derived.oid == 0;
   return out;
 }
 
@@ -267,10 +283,13 @@ SqlResult<Derivation> CollationBinder::ApplyToAggregate(FunctionCall* call, Expr
 SqlResult<bool> CollationBinder::ApplyToSubquery(std::string_view sign, std::span<ExprPtr> values,
                                                  Query* query, int location) {
   if (!IsComparisonSign(sign)) return false;
+  const bool default_has_keys =
+      UseOfSign(sign) == Use::kOrder && !LocaleOf(*binder_.session_.catalog).icu().empty();
   Exprs outputs;
   for (std::size_t i = 0; i < values.size(); ++i) {
     Column& column = query->columns[i];
-    if (column.collation == 0 && DerivationOf(*values[i]) == Derivation()) continue;
+    if (!default_has_keys && column.collation == 0 && DerivationOf(*values[i]) == Derivation())
+      continue;
     COT_ASSIGN(const ExprPtr test,
                binder_.Operate(sign, values[i], ColumnSlot(query->outputs[i]->place.slot, column),
                                location));

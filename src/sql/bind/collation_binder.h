@@ -48,6 +48,8 @@ class CollationBinder {
 
  private:
   SqlResult<CollationRules> RulesOf(Oid collation) const;
+  /// Of an operation whose collation has been derived; 0: the plain functions are right for it.
+  Oid CollationOf(const Expr& operation) const;
   /// Error: 0A000, the value is composite, and the collation of a field would count.
   SqlStatus CheckFields(const Expr& value, Use use) const;
   SqlStatus CheckFields(Oid type, std::int32_t modifier, Use use) const;

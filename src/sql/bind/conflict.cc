@@ -6,6 +6,7 @@
 #include <set>
 #include <utility>
 
+#include "sql/bind/text_rules.h"
 #include "sql/bind/write_binder.h"
 #include "sql/catalog/exclusion.h"
 #include "sql/logical/expressions.h"
@@ -93,7 +94,8 @@ SqlStatus WriteBinder::FindArbiters(const PgQuery__InferClause& infer, InsertTar
   if (*infer.conname != '\0') return FindNamedArbiter(infer.conname, plan);
   const logical::Scan& scan = *row_.scan;
   const ScopedAssign clause(level_.clause, "index expressions");
-  WantedArbiter wanted, in_ascii;  // the latter for indexes from before format version 10
+  WantedArbiter wanted;
+  WantedArbiter in_ascii, in_version_11;  // for indexes from before format versions 10 and 12
   for (const Node* node : COT_NODES(&infer, index_elems)) {
     const PgQuery__IndexElem& element = *node->index_elem;
     COT_ASSIGN(ExprPtr value, element.expr != nullptr ? binder_.Bind(element.expr)
@@ -106,16 +108,20 @@ SqlStatus WriteBinder::FindArbiters(const PgQuery__InferClause& infer, InsertTar
         is_column ? static_cast<std::uint32_t>(value->place.slot - scan.first) + 1 : 0;
     wanted.parts.emplace(column, is_column ? "" : TextOf(*value));
     in_ascii.parts.emplace(column, is_column ? "" : TextOf(*WithAsciiCase(value)));
+    in_version_11.parts.emplace(column, is_column ? "" : TextOf(*WithVersion11Patterns(value)));
   }
   if (infer.where_clause != nullptr) {
     COT_ASSIGN(ExprPtr which, binder_.BindBool(infer.where_clause, "WHERE"));
     wanted.rows = in_ascii.rows = Conjuncts({&which, 1});
     UseAsciiCase(in_ascii.rows);
+    for (const ExprPtr& one : wanted.rows) in_version_11.rows.push_back(WithVersion11Patterns(one));
   }
   for (const catalog::Index& index : scan.table->stored.indexes()) {
     if ((!index.unique() && !index.deferrable()) || index.invalid() || IsExclusion(index)) continue;
     const auto form = scan.forms.find(index.oid());
-    const WantedArbiter& asked = index.unicode_case() ? wanted : in_ascii;
+    const WantedArbiter& asked = !index.unicode_case()                 ? in_ascii
+                                 : index.bindings().exact_text_rules() ? wanted
+                                                                       : in_version_11;
     if (asked.Matches(index, form == scan.forms.end() ? nullptr : &form->second))
       plan->arbiters.push_back(&index);
   }

@@ -7,6 +7,7 @@
 #include "sql/bind/index_drift.h"
 #include "sql/bind/index_entry.h"
 #include "sql/bind/no_parameters.h"
+#include "sql/bind/text_rules.h"
 #include "sql/bind/trigger_binder.h"
 #include "sql/catalog/collations.h"
 #include "sql/catalog/definitions.h"
@@ -144,6 +145,7 @@ SqlResult<ExprPtr> Binder::BindOver(const TablePtr& table, const std::string& te
   if (HasSubquery(*value)) return Refuse("0A000", "cannot use subquery in this expression");
   may_write_ = may_write_ || inner.may_write_;
   inlined_ += inner.inlined_;
+  if (HasVersion11TextRules(session_)) value = WithVersion11Patterns(value);
   if (type == 0) return inner.Settle(std::move(value));
   return inner.Coerce(std::move(value), type, modifier, CastContext::kAssignment);
 }

@@ -42,8 +42,23 @@ SqlStatus CheckCollatorVersion(const catalog::Collator& collator, std::string_vi
 
 }  // namespace
 
+const catalog::Locale& LocaleOf(const Catalog& catalog) {
+  const catalog::Schema* const schema = catalog.schemas().Get(kPgCatalog);
+  return schema == nullptr ? catalog::Locale::default_instance() : schema->locale();
+}
+
+bool IsSameLocale(const catalog::Locale& a, const catalog::Locale& b) {
+  return a.icu() == b.icu() && (!a.icu().empty() || a.c_ctype() == b.c_ctype());
+}
+
 SqlResult<CollationRules> RulesOfCollation(const Catalog& catalog, Oid collation) {
-  if (collation == 0) return CollationRules();
+  if (collation == 0 || collation == kDefaultCollation) {
+    const catalog::Locale& locale = LocaleOf(catalog);
+    return CollationRules{.oid = collation,
+                          .is_icu = !locale.icu().empty(),
+                          .ascii_case = locale.icu().empty() && locale.c_ctype(),
+                          .locale = locale.icu()};
+  }
   if (const BuiltInCollation* const known = FindBuiltInCollation(collation)) {
     return CollationRules{.oid = collation,
                           .is_icu = known->provider == 'i',

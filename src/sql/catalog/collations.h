@@ -20,6 +20,10 @@ struct CollationRules {
   std::string locale{};           ///< of ICU
 };
 
+/// What the database's default collation is.
+const catalog::Locale& LocaleOf(const Catalog& catalog);
+/// Whether the two order texts and map their case alike.
+bool IsSameLocale(const catalog::Locale& a, const catalog::Locale& b);
 /// Error: 42704, another session has dropped it from under a temporary table.
 SqlResult<CollationRules> RulesOfCollation(const Catalog& catalog, Oid collation);
 /// Errors: 42704; 0A000, the name is that of an operating system's locale.

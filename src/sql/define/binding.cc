@@ -92,6 +92,7 @@ SqlResult<std::optional<catalog::Bindings>> Definer::Record(
   }
   // A node of version 9 would change the text and keep these.
   if (!session_.database.host.knows_bindings()) return std::nullopt;
+  out.set_exact_text_rules(session_.database.host.has_feature(Feature::kSqlTextRules));
   if (text.contains("COLLATE") && session_.database.host.has_feature(Feature::kSqlCollations))
     out.set_collates(true);
   if (text.contains('\'')) {

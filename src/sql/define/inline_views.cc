@@ -66,6 +66,7 @@ Task<SqlStatus> Definer::CreateInlineView(const PgQuery__CreateTableAsStmt* s) {
   COT_CO_TRY(CheckMayReadAll(from->stored));
   view.set_source(from->oid());
   view.set_unicode_case(session_.database.host.knows_bindings());
+  view.set_exact_text_rules(session_.database.host.has_feature(Feature::kSqlTextRules));
   view.set_common_types(session_.database.host.knows_common_types());
   COT_CO_ASSIGN(const auto query, ViewQuery::Open(session_.database, *catalog_, view));
   COT_CO_TRY(AddColumns(query->select().columns, COT_NODES(s->into, col_names), &view));

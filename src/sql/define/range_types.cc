@@ -121,6 +121,10 @@ SqlResult<catalog::RangeType> ReadRangeType(Definer& definer, const RangeAttribu
       !IsLegacyCollation(CollationOfType(definer.current(), subtype))) {
     return Refuse("0A000", "a range over a domain with this collation is not supported");
   }
+  COT_ASSIGN(const CollationRules rules, RulesOfCollation(definer.current(), out.collation()));
+  if (rules.is_icu && IsCollatable(subtype))
+    return Refuse("0A000",
+                  "in a database with an ICU locale, a range of texts needs COLLATION = \"C\"");
   if (!attributes.NameOf("canonical").empty())
     return Refuse("42P17", "cannot specify a canonical function without a pre-created shell type");
   if (const Nodes name = attributes.NameOf("subtype_diff"); !name.empty()) {

@@ -3,6 +3,7 @@
 #include <memory>
 #include <utility>
 
+#include "sql/types/collation/builtin.h"
 #include "sql/types/collation/collated.h"
 
 namespace coterie::sql {
@@ -25,6 +26,17 @@ ExprPtr WithCollation(ExprPtr value, Derivation collation) {
   out->collation = collation;
   out->collation.is_set = true;
   return out;
+}
+
+Oid EffectiveCollation(Derivation derived, const Expr& first, const Expr& last) {
+  if (derived.oid != 0 || !IsCollatable(first.type) || !HasSortKeys(first.type)) return derived.oid;
+  if (derived.strength == Derivation::Strength::kExplicit) return kDefaultCollation;
+  for (const Expr* operand : {&first, &last}) {
+    while (operand->type != type_oid::kName && operand->kind == Expr::Kind::kCast)
+      operand = operand->arguments[0].get();
+    if (operand->type == type_oid::kName) return kCCollation;
+  }
+  return kDefaultCollation;
 }
 
 ExprPtr LocaleArgument(std::string_view locale) {

@@ -19,6 +19,10 @@ ExprPtr ColumnSlot(int place, const Column& column);
 /// A copy of `value` that has the collation, unless it has that already.
 ExprPtr WithCollation(ExprPtr value, Derivation collation);
 
+/// The collation of an operation whose operands derive `derived`. In place of the default it is "C"
+/// for a name, and 0, which stands for no rules at all, unless they are texts with sort keys.
+Oid EffectiveCollation(Derivation derived, const Expr& first, const Expr& last);
+
 /// The sort key of `value`. Requires: HasSortKeys of its type.
 ExprPtr MakeSortKey(ExprPtr value, std::string_view locale, bool nondeterministic);
 /// `value`, or its cast or sort key if the keys of an index or a partition hold that.

@@ -11,6 +11,7 @@
 #include "sql/catalog/names.h"
 #include "sql/guard.h"
 #include "sql/types/extensions/extension.h"
+#include "sql/types/regex/variants.h"
 #include "sql/types/texts.h"
 
 namespace coterie::sql {
@@ -65,7 +66,7 @@ std::string_view OperatorSignOf(const Function& function) {
     return member == extension->operators.end() ? "" : member->name;
   }
   const std::span<const Operator> all = AllOperators();
-  const auto found = std::ranges::find(all, function.oid, &Operator::function);
+  const auto found = std::ranges::find(all, function.oid % kVariantOidStep, &Operator::function);
   return found == all.end() || function.oid == 0 ? "" : found->name;
 }
 

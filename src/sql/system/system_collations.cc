@@ -80,7 +80,7 @@ SqlResult<Datum> ActualCollationVersion(Arguments a, Execution& x) {
   return Datum(std::move(version));
 }
 
-/// Every database sorts by bytes, which has no version.
+/// Each index records the version of its collator, and a database none.
 SqlResult<Datum> DatabaseCollationVersion(Arguments, Execution&) { return Datum(); }
 
 }  // namespace

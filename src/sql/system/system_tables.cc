@@ -8,6 +8,7 @@
 #include <set>
 #include <utility>
 
+#include "sql/catalog/collations.h"
 #include "sql/catalog/definitions.h"
 #include "sql/catalog/shown_text.h"
 #include "sql/run/execution.h"
@@ -70,19 +71,24 @@ std::vector<TablePtr> Rows::AllRelations(const Catalog& catalog) const {
 namespace {
 
 // Databases have no numbers. The session's own is 5, like PostgreSQL's first one.
-void FillDatabase(const Catalog&, Execution& x, Rows& rows) {
+void FillDatabase(const Catalog& catalog, Execution& x, Rows& rows) {
   const std::string& own = x.session.start.database;
   std::vector<std::string> names = x.session.database.host.databases();
   if (std::ranges::count(names, own) == 0) names.push_back(own);
   for (const std::string& name : names) {
-    const bool c_ctype = DatabaseSecurityIn(VisibleUsers(x.session), name).c_ctype();
+    const catalog::DatabaseSecurity record = DatabaseSecurityIn(VisibleUsers(x.session), name);
+    // A database that was restored under another name has no record.
+    const bool c_ctype = record.c_ctype() || (name == own && LocaleOf(catalog).c_ctype());
+    const std::string& icu = name == own ? LocaleOf(catalog).icu() : record.icu_locale();
     rows.Add({{"oid", Number(OidOfDatabase(name, own))},
               {"datname", Text(name)},
               {"datdba", DatabaseOwnerOid(name, x)},
               {"datacl", DatabaseAcl(name, x)},
               {"encoding", Number(6)},
-              {"datlocprovider", Letter('c')},
-              {"datallowconn", Datum(true)},
+              {"datlocprovider", Letter(icu.empty() ? 'c' : 'i')},
+              {"daticulocale", icu.empty() ? Datum() : Text(icu)},
+              {"datistemplate", Datum(record.is_template())},
+              {"datallowconn", Datum(!record.refuses_connections())},
               {"datconnlimit", Number(-1)},
               {"dattablespace", Number(1663)},
               {"datcollate", Text("C")},

@@ -12,6 +12,7 @@
 #include "keyspace/events.h"
 #include "keyspace/traits.h"
 #include "service/views/building.h"
+#include "sql/catalog/collations.h"
 #include "sql/catalog/layout.h"
 #include "sql/types/letter_case.h"
 #include "sql/types/names.h"
@@ -61,7 +62,7 @@ Result<Definition::Rows> RowsOf(const placement::ClusterMap& map, const std::str
 
 /// Null: it has none. Error XX001.
 Task<Result<TablePtr>> FindTable(node::ViewHost host, const std::string* keyspace,
-                                 const ViewTable* table) {
+                                 const ViewTable* table, std::string* locale = nullptr) {
   COT_CO_ASSIGN(const auto reader,
                 host.directory->ranges()->Begin(*keyspace, {}, host.world->Now() + kReadWithin));
   COT_CO_ASSIGN(const auto version, co_await reader->Get(VersionKey()));
@@ -70,6 +71,7 @@ Task<Result<TablePtr>> FindTable(node::ViewHost host, const std::string* keyspac
   COT_CO_ASSIGN(const auto items, co_await reader->Scan(entries, PrefixEnd(entries), 0));
   const auto catalog = Catalog::Read(*version, items);
   if (!catalog) co_return Refused(catalog.error());
+  if (locale != nullptr) *locale = LocaleOf(**catalog).SerializeAsString();
   const Oid schema = (*catalog)->SchemaOf(table->schema);
   TablePtr found = schema == 0 ? nullptr : (*catalog)->Find(schema, table->name);
   if (found != nullptr && (found->is_partitioned() || (*catalog)->HasChildren(found->oid()))) {
@@ -97,6 +99,8 @@ void TakeColumns(const Table& table, Definition* out) {
     view::Column& own = *out->add_columns();
     own.set_name(column.name());
     own.set_type(TypeInView(column.type()));
+    if (out->exact_text_rules() && IsLegacyCollation(column.collation()))
+      own.set_collation(column.collation());
   }
   const catalog::Index* const primary = table.primary();
   if (primary == nullptr) return;
@@ -109,7 +113,8 @@ void TakeColumns(const Table& table, Definition* out) {
 Task<Result<bool>> LookUpColumns(node::ViewHost host, const std::string* keyspace,
                                  const std::string* select, Definition* of) {
   const ViewTable wanted{.schema = of->schema(), .name = of->table()};
-  COT_CO_ASSIGN(const TablePtr found, co_await FindTable(host, keyspace, &wanted));
+  COT_CO_ASSIGN(const TablePtr found,
+                co_await FindTable(host, keyspace, &wanted, of->mutable_locale()));
   if (found == nullptr) co_return false;
   if (const SqlStatus plain = CheckCollatedColumns(*select, *found); !plain)
     co_return Refused(plain.error());
@@ -124,6 +129,7 @@ Task<Status> AddJoined(node::ViewHost host, const ViewTable* table, Definition* 
     co_return Fail(ErrorCode::kUnimplemented, "A view joins tables of one database only.");
   }
   Definition* const joined = out->mutable_joined();
+  joined->set_exact_text_rules(out->exact_text_rules());
   joined->set_schema(table->schema);
   joined->set_table(table->name);
   COT_CO_ASSIGN(const bool there,
@@ -159,6 +165,7 @@ Task<Result<Definition>> DefineView(node::ViewHost host, std::string name,
   out.set_select(std::move(select));
   out.set_mode(mode);
   out.set_unicode_case(HasFeature(map->active_version, Feature::kUnicodeCase));
+  out.set_exact_text_rules(HasFeature(map->active_version, Feature::kSqlTextRules));
   out.set_common_types(HasFeature(map->active_version, Feature::kSqlCommonTypes));
   out.set_schema(table->schema);
   out.set_table(table->name);

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "sql/bind/text_rules.h"
 #include "sql/catalog/names.h"
 #include "sql/plan/ascii_case.h"
 #include "sql/types/extensions/extension.h"
@@ -34,6 +35,7 @@ void PutTable(const view::Definition& definition, Oid oid, Catalog* out) {
     catalog::Column& column = *table.add_columns();
     column.set_name(one.name());
     column.set_type(one.type());
+    column.set_collation(one.collation());
     column.set_modifier(-1);
     PutExtensionOf(one.type(), out);
   }
@@ -50,19 +52,27 @@ void PutTable(const view::Definition& definition, Oid oid, Catalog* out) {
 /// What SQL sees: the tables that the view is made from, as a catalog has them.
 CatalogPtr CatalogWith(const view::Definition& definition) {
   auto out = std::make_shared<Catalog>();
+  catalog::Schema schema = out->schemas().at(kPgCatalog);
+  if (schema.mutable_locale()->ParseFromString(definition.locale())) out->Put(std::move(schema));
   PutTable(definition, kFirstUserOid, out.get());
   if (definition.has_joined()) PutTable(definition.joined(), kFirstUserOid + 2, out.get());
   return out;
 }
 
-/// The stored rows of a view from before format version 10 were computed with ASCII letter case.
-void KeepAsciiCase(ViewSelect& select) {
+/// A view keeps the letter case and the regular expressions that its rows were computed with.
+template <class View>
+void KeepTextRules(const View& view, ViewSelect& select) {
+  if (view.exact_text_rules() && view.unicode_case()) return;
+  const auto keep = [&view](std::vector<ExprPtr>& all) {
+    for (ExprPtr& one : all)
+      one = view.unicode_case() ? WithVersion11Patterns(one) : WithAsciiCase(one);
+  };
   for (auto* const expressions : {&select.condition, &select.targets, &select.keys, &select.having})
-    UseAsciiCase(*expressions);
-  if (select.join) UseAsciiCase(select.join->refers);
+    keep(*expressions);
+  if (select.join) keep(select.join->refers);
   for (KeptAggregate& aggregate : select.aggregates) {
-    UseAsciiCase(aggregate.call.arguments);
-    UseAsciiCase(aggregate.call.filter);
+    keep(aggregate.call.arguments);
+    keep(aggregate.call.filter);
   }
 }
 
@@ -87,9 +97,9 @@ SqlResult<std::unique_ptr<ViewQuery>> ViewQuery::Open(runtime::World& world, nod
                                                       const view::Definition& definition) {
   std::unique_ptr<ViewQuery> out(
       new ViewQuery(world, ranges, definition.name(), CatalogWith(definition)));
-  COT_ASSIGN(out->select_,
-             TakeApart(out->session_, definition.select(), definition.common_types()));
-  if (!definition.unicode_case()) KeepAsciiCase(out->select_);
+  COT_ASSIGN(out->select_, TakeApart(out->session_, definition.select(), definition.common_types(),
+                                     definition.exact_text_rules()));
+  KeepTextRules(definition, out->select_);
   if (!out->select_.join) return out;
   const std::vector<std::size_t>& compared = out->select_.join->key;
   const auto& key = definition.joined().key();
@@ -117,8 +127,9 @@ SqlResult<std::unique_ptr<ViewQuery>> ViewQuery::Open(const Database& database,
   std::unique_ptr<ViewQuery> out(
       new ViewQuery(database.world(), database.ranges(), database.keyspace(), seen));
   COT_TRY(out->session_.settings.Set("search_path", path));
-  COT_ASSIGN(out->select_, TakeApart(out->session_, view.query(), view.common_types()));
-  if (!view.unicode_case()) KeepAsciiCase(out->select_);
+  COT_ASSIGN(out->select_,
+             TakeApart(out->session_, view.query(), view.common_types(), view.exact_text_rules()));
+  KeepTextRules(view, out->select_);
   return out;
 }
 

@@ -129,7 +129,11 @@ SqlStatus CollatePart(const Definer& definer, const Expr& value, bool ordered,
     }
     part->set_collation(derived.oid);
   }
-  COT_ASSIGN(const CollationRules rules, RulesOfCollation(definer.current(), part->collation()));
+  const Derivation named{.oid = part->collation(), .strength = Derivation::Strength::kExplicit};
+  const Oid collation =
+      EffectiveCollation(part->names_collation() ? named : DerivationOf(value), value, value);
+  if (collation == 0) return {};
+  COT_ASSIGN(const CollationRules rules, RulesOfCollation(definer.current(), collation));
   if (rules.is_icu && !HasSortKeys(value.type)) {
     return Refuse("0A000", fmt::format("ICU collations are not supported for type {}",
                                        definer.NameOf(value.type)));
