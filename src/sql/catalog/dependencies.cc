@@ -26,9 +26,10 @@ class DependencyList {
     return *this;
   }
 
-  void AddAutomatic(Oid object) {
+  void AddAutomatic(Oid object, std::uint32_t column = 0) {
     if (object >= kFirstUserOid)
-      all_.push_back({.kind = kind_, .at = at_, .object = object, .automatic = true});
+      all_.push_back(
+          {.kind = kind_, .at = at_, .object = object, .column = column, .automatic = true});
   }
 
   DependencyList& Add(const catalog::Bindings& bound) {
@@ -123,6 +124,12 @@ std::vector<Dependency> DependenciesOf(const catalog::Object& object) {
   DependencyList out;
   for (const Oid needed : object.needs()) out.Add(needed);
   out.AddAutomatic(object.part_of());
+  const catalog::ExtendedStatistics& statistics = object.statistics();
+  out.Add(statistics.bindings());
+  if (statistics.columns().empty()) out.AddAutomatic(statistics.table());
+  for (const auto* const columns : {&statistics.columns(), &statistics.used()}) {
+    for (const std::uint32_t column : *columns) out.AddAutomatic(statistics.table(), column);
+  }
   const catalog::RangeType& range = object.range();
   if (object.part_of() == 0)
     out.Add(range.subtype()).Add(range.collation()).Add(range.difference_function());

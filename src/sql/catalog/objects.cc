@@ -18,6 +18,7 @@ constexpr ObjectKindFacts kObjectKinds[] = {
     {"text search configuration", 3602},
     {"text search template", 3764},
     {"operator class", 2616},
+    {"statistics object", 3381},
 };
 
 }  // namespace
@@ -30,6 +31,8 @@ ObjectKind KindOf(const catalog::Object& object) {
       return ObjectKind::kDictionary;
     case catalog::Object::kConfiguration:
       return ObjectKind::kConfiguration;
+    case catalog::Object::kStatistics:
+      return ObjectKind::kStatistics;
     case catalog::Object::kBuiltInKind:
       return static_cast<ObjectKind>(object.built_in_kind());
     default:

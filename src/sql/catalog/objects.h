@@ -20,6 +20,7 @@ enum class ObjectKind : std::uint8_t {
   kConfiguration,
   kTemplate,
   kOperatorClass,
+  kStatistics,
 };
 
 using ObjectPtr = std::shared_ptr<const catalog::Object>;

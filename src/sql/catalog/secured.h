@@ -16,7 +16,8 @@
 namespace coterie::sql {
 
 // PostgreSQL's predefined roles [PG15 §22.5]. The others exist and allow nothing more.
-inline constexpr RoleId kDatabaseOwnerRole = 6171, kReadAllRole = 6181, kWriteAllRole = 6182;
+inline constexpr RoleId kDatabaseOwnerRole = 6171, kReadAllRole = 6181, kWriteAllRole = 6182,
+                        kCheckpointRole = 4544;
 inline constexpr std::array<std::pair<RoleId, std::string_view>, 12> kPredefinedRoles = {{
     {kDatabaseOwnerRole, "pg_database_owner"},
     {kReadAllRole, "pg_read_all_data"},
@@ -29,7 +30,7 @@ inline constexpr std::array<std::pair<RoleId, std::string_view>, 12> kPredefined
     {4570, "pg_write_server_files"},
     {4571, "pg_execute_server_program"},
     {4200, "pg_signal_backend"},
-    {4544, "pg_checkpoint"},
+    {kCheckpointRole, "pg_checkpoint"},
 }};
 
 struct SecuredEntry {

@@ -121,6 +121,12 @@ class DefinitionLockList {
         return Change(Owned(node.alter_seq_stmt->sequence), kShareRowExclusive);
       case COT_NODE(ALTER_OBJECT_SCHEMA_STMT):
         return Change(Owned(node.alter_object_schema_stmt->relation), kAccessExclusive);
+      case COT_NODE(CREATE_STATS_STMT): {
+        const Node& from = *node.create_stats_stmt->relations[0];
+        if (from.node_case == COT_NODE(RANGE_VAR))
+          Add(Owned(from.range_var), kShareUpdateExclusive);
+        return;
+      }
       case COT_NODE(CLUSTER_STMT):
         return Change(Owned(node.cluster_stmt->relation), kAccessExclusive);
       case COT_NODE(CREATE_POLICY_STMT):

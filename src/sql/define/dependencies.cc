@@ -274,6 +274,14 @@ SqlStatus Definer::RefuseUsedColumn(const Relation& table, int column) const {
     for (const Dependency& one : DependenciesOfEntry(*catalog_, entry)) {
       if (one.object != table.oid() || one.column != number) continue;
       if (one.kind == PartKind::kForeignKey) continue;
+      if (const ObjectPtr object = catalog_->FindObject(entry)) {
+        if (std::ranges::count(object->statistics().used(), number) == 0) continue;
+        return Refuse(
+            "0A000",
+            fmt::format(
+                "cannot alter type of a column used in an expression of statistics object \"{}\"",
+                object->name()));
+      }
       const bool is_relation = catalog_->Find(entry) != nullptr;
       const std::string_view user = one.kind == PartKind::kTrigger  ? "in a trigger definition"
                                     : one.kind == PartKind::kPolicy ? "in a policy definition"

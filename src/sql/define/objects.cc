@@ -1,4 +1,4 @@
-// DROP, RENAME, SET SCHEMA and COMMENT of collations and text search objects.
+// DROP, RENAME, SET SCHEMA and COMMENT of collations, statistics and text search objects.
 #include "sql/define/objects.h"
 
 #include <fmt/format.h>
@@ -22,6 +22,7 @@ namespace {
 
 constexpr std::pair<PgQuery__ObjectType, ObjectKind> kObjectTypes[] = {
     {PG_QUERY__OBJECT_TYPE__OBJECT_COLLATION, ObjectKind::kCollation},
+    {PG_QUERY__OBJECT_TYPE__OBJECT_STATISTIC_EXT, ObjectKind::kStatistics},
     {PG_QUERY__OBJECT_TYPE__OBJECT_TSCONFIGURATION, ObjectKind::kConfiguration},
     {PG_QUERY__OBJECT_TYPE__OBJECT_TSDICTIONARY, ObjectKind::kDictionary},
 };
@@ -29,8 +30,9 @@ constexpr std::pair<PgQuery__ObjectType, ObjectKind> kObjectTypes[] = {
 bool IsBuiltInObject(ObjectKind kind, const std::vector<std::string>& name) {
   if (!MayNameBuiltIn(name)) return false;
   const std::string_view word = name.back();
-  return kind == ObjectKind::kCollation ? FindBuiltInCollation(word) != nullptr
-                                        : FindBuiltInSearchObject(kind, word) != 0;
+  return kind == ObjectKind::kCollation
+             ? FindBuiltInCollation(word) != nullptr
+             : kind != ObjectKind::kStatistics && FindBuiltInSearchObject(kind, word) != 0;
 }
 
 /// Stores an object that has a new name or schema.
@@ -122,7 +124,11 @@ std::optional<ObjectKind> ObjectKindOf(PgQuery__ObjectType type) {
 }
 
 SqlResult<ObjectPtr> FindObjectToChange(const Definer& definer, ObjectKind kind, const Node& name) {
-  const DottedName words = DottedNameOf(COT_NODES(name.list, items));
+  return FindObjectToChange(definer, kind, COT_NODES(name.list, items));
+}
+
+SqlResult<ObjectPtr> FindObjectToChange(const Definer& definer, ObjectKind kind, Nodes name) {
+  const DottedName words = DottedNameOf(name);
   COT_ASSIGN(const Oid own, ResolveObject(definer.names(), kind, words, /*built_in=*/0));
   if (own != 0) return definer.current().FindObject(own);
   const std::string shown = fmt::format("{} \"{}\"", WordOfObjectKind(kind), fmt::join(words, "."));
@@ -134,6 +140,7 @@ SqlResult<ObjectPtr> FindObjectToChange(const Definer& definer, ObjectKind kind,
 }
 
 std::string TagOfObjectCommand(std::string_view command, ObjectKind kind) {
+  if (kind == ObjectKind::kStatistics) return fmt::format("{} STATISTICS", command);
   return fmt::format("{} {}", command, ToUpper(WordOfObjectKind(kind)));
 }
 

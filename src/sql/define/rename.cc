@@ -7,6 +7,7 @@
 #include "sql/catalog/definitions.h"
 #include "sql/define/clauses.h"
 #include "sql/define/definer.h"
+#include "sql/define/extended_statistics.h"
 #include "sql/define/statements.h"
 #include "sql/parse/columns.h"
 
@@ -161,6 +162,7 @@ SqlStatus Definer::Rename(const PgQuery__RenameStmt& s) {
               ? RenameConstraint(s.subname, s.newname, &table)
               : RenameRelation(s.newname, &table));
   COT_TRY(Save(std::move(table)));
+  if (column) COT_TRY(RenameColumnInStatistics(*this, (*found)->oid(), s.subname, s.newname));
   Show();
   const std::optional<Dependent> broken = FindUnboundDependent();
   if (!broken) return {};

@@ -28,6 +28,7 @@ std::span<const DefinitionStatement> CollationStatements();
 std::span<const DefinitionStatement> IndexStatements();
 std::span<const DefinitionStatement> RangeStatements();
 std::span<const DefinitionStatement> SearchStatements();
+std::span<const DefinitionStatement> StatisticsStatements();
 std::span<const DefinitionStatement> ExtensionStatements();
 std::span<const DefinitionStatement> ObjectStatements();
 std::span<const DefinitionStatement> PrivilegeStatements();

@@ -4,6 +4,7 @@
 #include <cmath>
 #include <limits>
 
+#include "sql/catalog/extended_statistics.h"
 #include "sql/estimate/selectivity.h"
 #include "sql/guard.h"
 #include "sql/logical/expressions.h"
@@ -216,6 +217,60 @@ std::optional<double> Estimator::DistinctValues(const ExprPtr& value) {
     if (!distinct) return std::nullopt;
     product = std::min(product * *distinct, 1 / kSelectivityMin);
   }
+  return product;
+}
+
+std::vector<Estimator::Correlated> Estimator::CorrelatedAmong(std::span<const Subject> subjects) {
+  constexpr std::size_t kSubjectsMax = 64;
+  std::vector<Correlated> groups;
+  if (subjects.size() < 2 || subjects.size() > kSubjectsMax) return groups;
+  for (const Subject& first : subjects) {
+    if (first.distribution.statistics == nullptr) continue;
+    const StatisticsPtr all = EstimateOf(*first.table).statistics;
+    for (const ColumnStatistics& counted : all->columns) {
+      const ObjectPtr object =
+          counted.index == 0 ? nullptr : session_.catalog->FindObject(counted.index);
+      if (object == nullptr || counted.distinct == 0) continue;
+      const std::vector<int> columns = ColumnsOfCombination(object->statistics(), counted.part);
+      if (columns.empty() || columns.front() != first.column) continue;
+      const auto distinct = [](const Distribution& of) {
+        return std::max(1.0, of.Distinct().value_or(1));
+      };
+      Correlated group{.redundancy =
+                           1 / distinct(DistributionOf(*first.table, counted.type, &counted))};
+      for (const int column : columns) {
+        const auto found = std::ranges::find_if(subjects, [&](const Subject& one) {
+          return one.source == first.source && one.column == column;
+        });
+        if (found == subjects.end()) break;
+        group.members.push_back(static_cast<std::size_t>(found - subjects.begin()));
+        group.redundancy *= distinct(found->distribution);
+      }
+      if (group.members.size() == columns.size() && group.redundancy > 1)
+        groups.push_back(std::move(group));
+    }
+  }
+  std::ranges::sort(groups, std::greater(), &Correlated::redundancy);
+  std::vector<Correlated> disjoint;
+  std::uint64_t taken = 0;
+  for (Correlated& group : groups) {
+    std::uint64_t bits = 0;
+    for (const std::size_t member : group.members) bits |= std::uint64_t{1} << member;
+    if ((bits & taken) != 0) continue;
+    taken |= bits;
+    disjoint.push_back(std::move(group));
+  }
+  return disjoint;
+}
+
+double Estimator::RedundancyOf(std::span<const ExprPtr> values) {
+  if (values.size() < 2) return 1;
+  std::vector<Subject> subjects;
+  for (const ExprPtr& value : values) {
+    if (const std::optional<Subject> subject = SubjectOf(*value)) subjects.push_back(*subject);
+  }
+  double product = 1;
+  for (const Correlated& group : CorrelatedAmong(subjects)) product *= group.redundancy;
   return product;
 }
 

@@ -37,6 +37,9 @@ class Estimator {
   double JoinSelectivity(const ExprPtr& condition);
   /// How many values other than NULL it has in the whole of its tables; nullopt: not known.
   std::optional<double> DistinctValues(const ExprPtr& value);
+  /// How many times fewer combinations the values have than independent ones would, as far as
+  /// statistics objects tell. At least 1.
+  double RedundancyOf(std::span<const ExprPtr> values);
   /// The count of a LIMIT or OFFSET, or the length of an array; nullopt: not known, or NULL.
   std::optional<double> Magnitude(const ExprPtr& value);
 
@@ -79,6 +82,14 @@ class Estimator {
     int column;        // of the table; -1: it is an expression
     const Expr* bare;  // the part of the expression that is within casts
   };
+
+  /// Columns whose combinations a statistics object has counted.
+  struct Correlated {
+    std::vector<std::size_t> members{};  // positions among the subjects
+    double redundancy = 1;
+  };
+  /// Disjoint groups, those with the most redundancy first.
+  std::vector<Correlated> CorrelatedAmong(std::span<const Subject> subjects);
 
   /// Null: it is no table's.
   const Source* SourceOf(ColumnId column) const;

@@ -161,9 +161,26 @@ double Estimator::Conditions::ShareOfAll(std::span<const ExprPtr> conjuncts) {
     const Restriction*& bound = IsLowerBound(one->comparison) ? range->low : range->high;
     if (bound == nullptr || ShareOfRestriction(*one) < ShareOfRestriction(*bound)) bound = one;
   }
+  if (equated.size() > 1) ApplyStatisticsObjects(equated, &shares);
   ApplyUniqueKeys(equated, &shares);
   for (const Range& range : ranges) shares.push_back(ShareOfRange(range));
   return std::accumulate(shares.begin(), shares.end(), 1.0, std::multiplies());
+}
+
+void Estimator::Conditions::ApplyStatisticsObjects(std::span<const Equated> equated,
+                                                   std::vector<double>* shares) {
+  std::vector<Subject> subjects;
+  subjects.reserve(equated.size());
+  for (const Equated& one : equated) subjects.push_back(one.subject);
+  for (const Correlated& group : estimator_.CorrelatedAmong(subjects)) {
+    double together = group.redundancy, rarest = 1;
+    for (const std::size_t member : group.members) {
+      const double share = std::exchange((*shares)[equated[member].conjunct], 1);
+      together *= share;
+      rarest = std::min(rarest, share);
+    }
+    (*shares)[equated[group.members.front()].conjunct] = std::min(together, rarest);
+  }
 }
 
 void Estimator::Conditions::ApplyUniqueKeys(std::span<const Equated> equated,

@@ -54,6 +54,8 @@ class Estimator::Conditions {
   double ShareByTrying(const ExprPtr& condition, double fallback);
   /// The columns of a unique index depend on each other: together they select one row.
   void ApplyUniqueKeys(std::span<const Equated> equated, std::vector<double>* shares);
+  /// So may those of a statistics object, up to selecting as much as the rarest one alone.
+  void ApplyStatisticsObjects(std::span<const Equated> equated, std::vector<double>* shares);
 
   Estimator& estimator_;
   const ColumnSet* const own_;

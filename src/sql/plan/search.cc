@@ -177,7 +177,7 @@ ExprPtr Search::ColumnExpr(ColumnId column, Oid type) const {
 }
 
 double Search::GroupsOf(std::span<const ExprPtr> values, double rows) {
-  double combinations = 1;
+  double combinations = 1 / estimator_.RedundancyOf(values);
   for (const ExprPtr& value : values) {
     if (IsFixed(*value)) continue;
     combinations *=

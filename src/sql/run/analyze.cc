@@ -14,6 +14,7 @@
 #include "base/prefix_end.h"
 #include "sql/bind/binder.h"
 #include "sql/bind/index_entry.h"
+#include "sql/catalog/extended_statistics.h"
 #include "sql/catalog/inverted_layout.h"
 #include "sql/catalog/large_row.h"
 #include "sql/catalog/layout.h"
@@ -38,6 +39,7 @@ namespace {
 
 constexpr std::size_t kSampledRowsOfTarget = 300;
 constexpr std::size_t kSampledRowsMax = 300'000;
+constexpr std::size_t kCountedCombinationsMax = 200;
 /// Of the values in one table's record.
 constexpr std::size_t kStatisticsBytesMax = 256U << 10;
 /// A larger sample is sorted off the reactor.
@@ -82,6 +84,7 @@ class TableAnalyzer {
   struct Subject {
     ColumnStatistics statistics;
     std::vector<ExprPtr> expression{};  ///< none: it is a column, or cannot be computed
+    std::vector<int> combined{};  ///< the columns whose combinations it counts, by their hashes
   };
 
   /// A part of an inverted index.
@@ -113,6 +116,14 @@ class TableAnalyzer {
         subjects_.push_back({.statistics = {.column = i, .type = PlainType(column.type())}});
     }
     if (!request_.columns.empty()) return;
+    for (const ObjectPtr& object : StatisticsObjectsOf(*session_.catalog, table_.oid())) {
+      for (const int bits : CountedCombinations(object->statistics())) {
+        if (subjects_.size() >= table_.types.size() + kCountedCombinationsMax) break;
+        subjects_.push_back(
+            {.statistics = {.index = object->oid(), .part = bits, .type = type_oid::kInt8},
+             .combined = ColumnsOfCombination(object->statistics(), bits)});
+      }
+    }
     for (const catalog::Index& index : table_.stored.indexes()) {
       const bool has_expressions =
           std::ranges::count(index.parts(), 0U, &catalog::IndexPart::column) > 0;
@@ -218,6 +229,10 @@ class TableAnalyzer {
         if (computed) value = computed_.data();
         if (!computed) COT_CO_TRY(session_.CheckRunning());
       }
+      if (!subject.combined.empty() && std::cmp_less(subject.combined.back(), known)) {
+        computed_.assign(1, HashOfColumns(subject.combined));
+        value = computed_.data();
+      }
       if (value != nullptr) {
         RowSample::AppendCell(of.type, *value, &cells);
       } else {
@@ -226,6 +241,13 @@ class TableAnalyzer {
     }
     sample_->Add(priority, std::move(cells));
     co_return SqlStatus();
+  }
+
+  Datum HashOfColumns(const std::vector<int>& columns) const {
+    std::string bytes;
+    for (const std::size_t column : columns)
+      AppendValues({&table_.types[column], 1}, {&row_[column], 1}, bytes);
+    return Datum(static_cast<std::int64_t>(std::hash<std::string>()(bytes)));
   }
 
   Task<SqlStatus> TakeKeys(double rate) {

@@ -13,7 +13,7 @@ namespace coterie::sql {
 /// What a sample showed of a column or of an index expression. Shares are of all rows.
 struct ColumnStatistics {
   int column = -1;  ///< from 0; -1: it is the expression `part` of `index`
-  Oid index = 0;
+  Oid index = 0;    ///< or a statistics object, and `part` one of its CountedCombinations
   int part = 0;
   Oid type = 0;
   double sampled = 0;  ///< rows; 0: nothing is known of it

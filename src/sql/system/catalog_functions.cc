@@ -319,11 +319,6 @@ std::vector<SessionFunction> Particulars() {
        .arguments = {kOid},
        .result = kText,
        .call = TablespaceLocation},
-      {.name = "pg_get_statisticsobjdef_columns",
-       .since = 10,
-       .arguments = {kOid},
-       .result = kText,
-       .call = Nothing},
       {.name = "pg_get_ruledef",
        .since = 10,
        .arguments = {kOid, kBool},
@@ -381,7 +376,6 @@ std::vector<SessionFunction> ObjectLookups() {
        .arguments = {kRegclass},
        .result = kRegclass,
        .call = ReplicaIdentityIndex},
-      {.name = "pg_get_statisticsobjdef", .arguments = {kOid}, .result = kText, .call = Nothing},
       {.name = "pg_column_compression", .arguments = {0}, .result = kText, .call = Nothing},
   };
 }
@@ -393,10 +387,12 @@ std::span<const SessionFunction> CatalogFunctions() {
     std::vector<SessionFunction> all = Definitions();
     std::ranges::move(Particulars(), std::back_inserter(all));
     std::ranges::move(ObjectLookups(), std::back_inserter(all));
-    // Users cannot create objects of these kinds, and pg_catalog is always searched.
-    for (const char* const name : {"pg_conversion_is_visible", "pg_statistics_obj_is_visible"}) {
-      all.push_back({.name = name, .since = 10, .arguments = {kOid}, .result = kBool, .call = Yes});
-    }
+    // Users cannot create conversions, and pg_catalog is always searched.
+    all.push_back({.name = "pg_conversion_is_visible",
+                   .since = 10,
+                   .arguments = {kOid},
+                   .result = kBool,
+                   .call = Yes});
     return all;
   }();
   return kAll;

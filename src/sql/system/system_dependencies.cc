@@ -106,8 +106,13 @@ class DependencyRows {
     if (KindOf(object) == ObjectKind::kType) {
       Add({kPgType, ArrayTypeOf(object.oid())}, self, kInternal);
     }
-    for (const Dependency& one : DependenciesOf(object))
-      AddObject(self, one.object, one.automatic ? kInternal : kNormal);
+    for (const Dependency& one : DependenciesOf(object)) {
+      if (object.has_statistics() && one.automatic) {
+        Add(self, {kPgClass, one.object, one.column}, kAuto);
+      } else {
+        AddObject(self, one.object, one.automatic ? kInternal : kNormal);
+      }
+    }
   }
 
   void AddFunction(const catalog::Function& function) {

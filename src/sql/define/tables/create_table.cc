@@ -6,6 +6,7 @@
 
 #include "sql/catalog/collations.h"
 #include "sql/define/clauses.h"
+#include "sql/define/extended_statistics.h"
 #include "sql/define/tables/table_commands.h"
 #include "sql/define/tables/table_placement.h"
 #include "sql/parse/fields.h"
@@ -20,7 +21,7 @@ namespace {
 /// The bits of TableLikeClause.options.
 constexpr std::uint32_t kLikeComments = 1, kLikeCompression = 2, kLikeConstraints = 4,
                         kLikeDefaults = 8, kLikeGenerated = 16, kLikeIdentity = 32,
-                        kLikeIndexes = 64, kLikeStorage = 256;
+                        kLikeIndexes = 64, kLikeStatistics = 128, kLikeStorage = 256;
 
 SqlStatus CheckCreateClauses(const Definer& definer, const PgQuery__CreateStmt& s) {
   const auto is_like = [](const Node* node) {
@@ -79,6 +80,11 @@ class TableCreation {
     COT_CO_TRY(AddConstraints());
     COT_CO_TRY(co_await drafts_.Finish());
     for (const Oid parent : table_.parents()) FollowOnCommit(drafts_, parent, table_.oid());
+    for (const Like& like : likes_) {
+      if (!like.Has(kLikeStatistics)) continue;
+      COT_CO_TRY(
+          CopyStatisticsObjects(definer_, *like.table, table_.oid(), like.Has(kLikeComments)));
+    }
     co_return SqlStatus();
   }
 
