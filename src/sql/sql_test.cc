@@ -130,7 +130,7 @@ TEST(Sql, BadStatements) {
   EXPECT_EQ(db.Line(wide + ")"), "1");
   EXPECT_EQ(db.Ask("SELECT nope").state, "42703");
   EXPECT_EQ(db.Ask("SELECT nope()").state, "42883");
-  EXPECT_EQ(db.Ask("CHECKPOINT").state, "0A000");
+  EXPECT_EQ(db.Ask("LOAD 'library'").state, "0A000");
 }
 
 /// `inner` inside of `times` copies of `around`, in which @ stands for the next level.

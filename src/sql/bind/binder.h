@@ -86,7 +86,8 @@ class Binder {
   /// The stored query of a view or a materialized view. `locking`: the clauses that cover it.
   SqlResult<Query> BindView(const Table& view, const LockingClauses& locking = {});
   /// What COPY FROM puts into columns of a table.
-  SqlResult<std::shared_ptr<Insert>> BindCopy(const TablePtr& table, std::vector<int> columns);
+  SqlResult<std::shared_ptr<Insert>> BindCopy(const TablePtr& table, std::vector<int> columns,
+                                              const Node* where);
   /// All rows of a table, by some of its columns.
   SqlResult<Query> BindReading(const TablePtr& table, std::vector<int> columns);
   /// A table that may be changed. Errors: 42P01, 42501, 42809.

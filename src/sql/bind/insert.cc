@@ -6,6 +6,9 @@
 
 #include "sql/bind/write_binder.h"
 #include "sql/bind/write_order.h"
+#include "sql/logical/expressions.h"
+#include "sql/parse/columns.h"
+#include "sql/parse/fields.h"
 
 namespace coterie::sql {
 
@@ -57,9 +60,9 @@ SqlResult<Query> Binder::BindInsert(const PgQuery__InsertStmt& insert, QueryLeve
                   [&] { return WriteBinder(*this, outer).BindInsert(insert); });
 }
 
-SqlResult<std::shared_ptr<Insert>> Binder::BindCopy(const TablePtr& table,
-                                                    std::vector<int> columns) {
-  return WriteBinder(*this, nullptr).BindCopy(table, std::move(columns));
+SqlResult<std::shared_ptr<Insert>> Binder::BindCopy(const TablePtr& table, std::vector<int> columns,
+                                                    const Node* where) {
+  return WriteBinder(*this, nullptr).BindCopy(table, std::move(columns), where);
 }
 
 SqlResult<Query> WriteBinder::BindInsert(const PgQuery__InsertStmt& insert) {
@@ -232,7 +235,8 @@ SqlResult<logical::Query> WriteBinder::BindRows(const PgQuery__InsertStmt& inser
 }
 
 SqlResult<std::shared_ptr<Insert>> WriteBinder::BindCopy(const TablePtr& table,
-                                                         std::vector<int> columns) {
+                                                         std::vector<int> columns,
+                                                         const Node* where) {
   if (!table->is_table() && !HasInsteadTrigger(*table, TriggerEvent::kInsert)) {
     return std::unexpected(
         SqlError{.state = "42809",
@@ -263,8 +267,35 @@ SqlResult<std::shared_ptr<Insert>> WriteBinder::BindCopy(const TablePtr& table,
   if (!has_domains) plan->inputs.clear();
   plan->columns = std::move(columns);
   COT_ASSIGN(plan->defaults, target_.Defaults(plan->columns));
-  plan->calls_writers = NeedsSingleRows(plan->defaults);
+  if (where != nullptr) {
+    COT_ASSIGN(plan->filter.emplace_back(), BindCopyFilter(table, where));
+  }
+  plan->calls_writers = NeedsSingleRows(plan->defaults) || NeedsSingleRows(plan->filter);
   return plan;
+}
+
+SqlResult<ExprPtr> WriteBinder::BindCopyFilter(const TablePtr& table, const Node* where) {
+  COT_TRY(CheckQueryFields(*where));
+  COT_ASSIGN(const std::string text, TextOfExpression(where));
+  SqlResult<ExprPtr> filter = binder_.BindOver(table, text, type_oid::kBool);
+  if (!filter && filter.error().state == "42846" && binder_.BindOver(table, text, 0))
+    return Refuse("42804", "argument of WHERE must be type boolean");
+  if (!filter) filter.error().position = 0;  // it is not in the statement's text
+  COT_TRY(filter);
+  std::vector<int> read;
+  const ColumnSet used = sql::ColumnsOf(**filter);
+  for (int i = 0; i < table->stored.columns_size(); ++i) {
+    if (!used.Contains(i)) continue;
+    if (table->stored.columns(i).generated())
+      return Refuse("42P10", "generated columns are not supported in COPY FROM WHERE conditions");
+    read.push_back(i);
+  }
+  for (const std::string& name : ColumnsIn(text)) {
+    if (table->ColumnOf(name) < 0 && name != table->name())
+      return Refuse("42P10", "system columns are not supported in COPY FROM WHERE conditions");
+  }
+  if (!read.empty()) binder_.UseColumns(*table, privilege::kSelect, read);
+  return filter;
 }
 
 }  // namespace coterie::sql

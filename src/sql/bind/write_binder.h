@@ -22,7 +22,10 @@ class WriteBinder {
 
   // insert.cc
   SqlResult<Query> BindInsert(const PgQuery__InsertStmt& insert);
-  SqlResult<std::shared_ptr<Insert>> BindCopy(const TablePtr& table, std::vector<int> columns);
+  SqlResult<std::shared_ptr<Insert>> BindCopy(const TablePtr& table, std::vector<int> columns,
+                                              const Node* where);
+  /// The WHERE of COPY, over a row of the table.
+  SqlResult<ExprPtr> BindCopyFilter(const TablePtr& table, const Node* where);
 
   // write.cc
   struct ModifyClauses {

@@ -22,6 +22,7 @@ struct Insert final : PlanStep<StepKind::kInsert>, InsertTarget {
   PlanPtr source;  ///< opened with the row around the statement
   std::vector<Assignment> assignments{};
   Condition condition{};  ///< of DO UPDATE
+  Condition filter{};     ///< of COPY, over a row with its defaults
   std::vector<Condition> check_conditions{};
   int table_oid_place = -1;  ///< of the partition that a row went to; -1: there are none
   int version_place = -1;    ///< of the row's xmin; -1: it is not read

@@ -88,6 +88,15 @@ Task<SqlStatus> Inserter::Complete(Batch* given) {
   co_return SqlStatus();
 }
 
+Task<SqlStatus> Inserter::ApplyFilter(Batch* rows) {
+  for (Row& row : std::exchange(*rows, {})) {
+    Row holds;
+    COT_CO_TRY(co_await x_.Compute(&plan_.filter, Frame{.row = &row}, &holds));
+    if (!holds[0].is_null() && holds[0].boolean()) rows->push_back(std::move(row));
+  }
+  co_return SqlStatus();
+}
+
 Task<SqlStatus> Inserter::Add(Batch given, Batch* out) {
   if (must_begin_) COT_CO_TRY(co_await Begin());
   if (given.size() > 1 && changer_.takes_single_rows()) {
@@ -100,6 +109,10 @@ Task<SqlStatus> Inserter::Add(Batch given, Batch* out) {
   }
   if (x_.Count(given.size() * 2)) COT_CO_TRY(co_await x_.Rest());
   COT_CO_TRY(co_await Complete(&given));
+  if (!plan_.filter.empty()) {
+    COT_CO_TRY(co_await ApplyFilter(&given));
+    if (given.empty()) co_return SqlStatus();
+  }
   if (plan_.conflict != Insert::Conflict::kError) co_return co_await SettleAll(&given, out);
   std::vector<Oid> tables;
   if (count_ == 0 && TableLoader::MayInsert(plan_, x_, given)) {

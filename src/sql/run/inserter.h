@@ -33,6 +33,7 @@ class Inserter {
   runtime::Task<SqlStatus> BeginAndFinish();
   runtime::Task<SqlStatus> FinishLoad();
   runtime::Task<SqlStatus> Complete(Batch* given);
+  runtime::Task<SqlStatus> ApplyFilter(Batch* rows);
   runtime::Task<SqlStatus> SettleAll(Batch* rows, Batch* out);
   runtime::Task<SqlStatus> Settle(Row row, Batch* out);
   /// The plan's arbiters, as indexes of that table.

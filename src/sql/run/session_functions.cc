@@ -87,6 +87,11 @@ SqlResult<Datum> SetConfig(Arguments arguments, Execution& x) {
   return Datum::Text(x.session.settings.Get(arguments[0].text()));
 }
 
+SqlResult<Datum> SeedRandom(Arguments a, Execution& x) {
+  COT_TRY(x.session.settings.Set("seed", fmt::to_string(a[0].real())));
+  return Datum::Text("");
+}
+
 Task<SqlResult<Datum>> Sleep(Row arguments, Execution* x) {
   constexpr Duration kStep = 20ms;
   const Instant until =
@@ -166,6 +171,12 @@ std::vector<SessionFunction> ListSessionFunctions() {
        .result = kText,
        .is_volatile = true,
        .call = SetConfig},
+      {.name = "setseed",
+       .since = 12,
+       .arguments = {kFloat8},
+       .result = kVoid,
+       .is_volatile = true,
+       .call = SeedRandom},
       {.name = "pg_sleep", .since = 10, .arguments = {kFloat8}, .result = kVoid, .ask = Sleep},
       {.name = "pg_sleep_for", .arguments = {kInterval}, .result = kVoid, .ask = SleepFor},
       {.name = "pg_sleep_until",

@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "sql/bind/binder.h"
+#include "sql/catalog/secured.h"
 #include "sql/define/definer.h"
 #include "sql/define/definition_locks.h"
 #include "sql/define/materialized_views.h"
@@ -272,7 +273,17 @@ CommandTask RunRoleCommand(SqlSession* session, StatementPtr statement) {
   co_return CommandAnswer{.tag = std::move(tag)};
 }
 
-/// Statements about databases, which belong to the whole cluster.
+bool IsDefinition(const Node* node) { return Definer::Takes(node) && !RenamesDatabase(*node); }
+
+/// A commit is in the replicas' logs when it returns, and they trim those themselves.
+SqlResult<CommandAnswer> RunCheckpoint(const SessionState& session) {
+  const ActorPtr actor = CurrentActor(session);
+  if (actor->unrestricted || actor->roles.contains(kCheckpointRole))
+    return CommandAnswer{.tag = "CHECKPOINT"};
+  return Refuse("42501", "must be superuser or have privileges of pg_checkpoint to do CHECKPOINT");
+}
+
+/// Statements about the whole cluster and its databases.
 CommandTask RunClusterCommand(SqlSession* session, StatementPtr statement) {
   const Node* const node = statement->node();
   switch (node->node_case) {
@@ -282,6 +293,11 @@ CommandTask RunClusterCommand(SqlSession* session, StatementPtr statement) {
     case COT_NODE(DROPDB_STMT):
       COT_CO_TRY(co_await DropDatabase(session, node->dropdb_stmt));
       co_return CommandAnswer{.tag = "DROP DATABASE"};
+    case COT_NODE(RENAME_STMT):
+      COT_CO_TRY(co_await RenameDatabase(session, node->rename_stmt));
+      co_return CommandAnswer{.tag = "ALTER DATABASE"};
+    case COT_NODE(CHECK_POINT_STMT):
+      co_return RunCheckpoint(session->state());
     default:
       co_return NotThere(*statement);
   }
@@ -398,7 +414,7 @@ CommandTask RunCommand(SqlSession* session, StatementPtr statement, Row paramete
                   co_await ResolveCreateTableAs(session, statement, std::move(parameters)));
     co_return co_await RunDefinition(session, resolved);
   }
-  if (Definer::Takes(node)) co_return co_await RunDefinition(session, statement);
+  if (IsDefinition(node)) co_return co_await RunDefinition(session, statement);
   switch (node->node_case) {
     case COT_NODE(VARIABLE_SET_STMT):
       COT_CO_TRY(co_await RunSetOrImport(session, node->variable_set_stmt));

@@ -160,8 +160,7 @@ SqlStatus PrepareCopy(SqlSession& session, Statement* statement) {
   if (s.is_program || *s.filename != '\0') {
     return Refuse("0A000", "COPY reads from and writes to clients only: use STDIN or STDOUT");
   }
-  if (s.where_clause != nullptr) return Refuse("0A000", "COPY ... WHERE is not supported");
-  COT_TRY(CheckFields(s.base, "relation query attlist is_from options"));
+  COT_TRY(CheckFields(s.base, "relation query attlist is_from options where_clause"));
   auto order = std::make_shared<CopyOrder>();
   order->from_client = s.is_from;
   Binder binder(session.state(), statement->text, {});
@@ -193,7 +192,7 @@ SqlStatus PrepareCopy(SqlSession& session, Statement* statement) {
                                 .attribute = static_cast<std::int16_t>(column + 1)});
     }
     if (s.is_from) {
-      COT_ASSIGN(statement->copy_plan, binder.BindCopy(table, std::move(columns)));
+      COT_ASSIGN(statement->copy_plan, binder.BindCopy(table, std::move(columns), s.where_clause));
     } else {
       COT_ASSIGN(const Query query, binder.BindReading(table, std::move(columns)));
       COT_ASSIGN(statement->plan, PlanQuery(query, binder.column_ids(), session.state()));

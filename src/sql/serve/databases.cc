@@ -8,8 +8,11 @@
 
 #include "access/rights.h"
 #include "node/access/access_control.h"
+#include "sql/catalog/collations.h"
 #include "sql/define/security/access_changes.h"
 #include "sql/define/security/grant_clause.h"
+#include "sql/serve/database_keyspaces.h"
+#include "sql/serve/database_options.h"
 #include "sql/serve/grant_checks.h"
 #include "sql/state/key_grants.h"
 #include "sql/state/object_rights.h"
@@ -23,67 +26,76 @@ using runtime::Task;
 
 namespace {
 
-/// The values that describe every database here, in lower case and between commas.
-constexpr std::pair<std::string_view, std::string_view> kDatabaseOptions[] = {
-    {"template", ",template0,template1,"},
-    {"encoding", ",utf8,utf-8,unicode,6,"},
-    {"locale", ",c,posix,c.utf-8,c.utf8,"},
-    {"lc_collate", ",c,posix,c.utf-8,c.utf8,"},
-    {"lc_ctype", ",c,posix,c.utf-8,c.utf8,en_us.utf-8,en_us.utf8,"},
-    {"locale_provider", ",libc,"},
-    {"tablespace", ",pg_default,"},
-    {"strategy", ",wal_log,file_copy,"},
-    {"connection_limit", ",-1,"},
-    {"allow_connections", ",true,on,1,"},
-    {"is_template", ",false,off,0,"},
-};
-
-/// Returns the owner; "": none is named.
-SqlResult<std::string> ReadDatabaseOptions(Nodes options) {
-  std::string owner;
-  for (const Node* node : options) {
-    const std::string_view name = node->def_elem->defname;
-    const Node* const argument = node->def_elem->arg;
-    if (name == "owner") {
-      owner = WordOf(argument);
-      continue;
-    }
-    const auto* const known = std::ranges::find_if(
-        kDatabaseOptions, [name](const auto& option) { return option.first == name; });
-    if (known == std::end(kDatabaseOptions))
-      return Refuse("0A000", fmt::format("CREATE DATABASE option \"{}\" is not supported", name));
-    if (argument == nullptr) continue;  // DEFAULT
-    const std::string value = argument->node_case == COT_NODE(INTEGER)
-                                  ? std::to_string(argument->integer->ival)
-                                  : std::string(WordOf(argument));
-    if (value.contains(',') || !known->second.contains("," + ToLower(value) + ",")) {
-      return Refuse("0A000",
-                    fmt::format("CREATE DATABASE with {} \"{}\" is not supported", name, value));
-    }
-  }
-  return owner;
+SqlStatus CheckHasDatabaseOptions(const SessionState& session, std::string_view what) {
+  if (session.database.host.has_feature(Feature::kSqlDatabaseOptions)) return {};
+  return Refuse("0A000", fmt::format("{} is not supported before all nodes are upgraded", what));
 }
 
-/// Requires: ReadDatabaseOptions accepts them.
-bool AsksForCtypeC(Nodes options) {
-  std::string ctype;
-  for (const Node* node : options) {
-    const std::string_view name = node->def_elem->defname;
-    if (node->def_elem->arg != nullptr &&
-        (name == "lc_ctype" || (name == "locale" && ctype.empty())))
-      ctype = ToLower(WordOf(node->def_elem->arg));
-  }
-  return ctype == "c" || ctype == "posix";
+SqlStatus CheckDatabaseFlags(const SessionState& session, const DatabaseOptions& options) {
+  if (options.is_template != true && options.allows_connections != false) return {};
+  return CheckHasDatabaseOptions(session, "IS_TEMPLATE or ALLOW_CONNECTIONS");
 }
 
-/// Programs check that a database has the locale that they asked for.
-RoleChange CtypeChange(const std::string& database) {
-  return {.what = "", .make = [database](access::Users& users) {
+/// Stores what pg_database shows. `locale`: that of a new database.
+RoleChange DatabaseRecordChange(const std::string& database, const DatabaseOptions& options,
+                                const catalog::Locale& locale = {}) {
+  return {.what = "", .make = [database, options, locale](access::Users& users) {
             catalog::DatabaseSecurity record = DatabaseSecurityIn(users, database);
-            record.set_c_ctype(true);
+            if (locale.c_ctype()) record.set_c_ctype(true);
+            if (!locale.icu().empty()) record.set_icu_locale(locale.icu());
+            if (options.is_template) record.set_is_template(*options.is_template);
+            if (options.allows_connections)
+              record.set_refuses_connections(!*options.allows_connections);
             StoreDatabaseRecord(database, record, &users);
             return access::Refusal::kNone;
           }};
+}
+
+bool IsTemplateDatabase(const SessionState& session, std::string_view name) {
+  return DatabaseSecurityIn(VisibleUsers(session), name).is_template();
+}
+
+/// template1 decides what the new databases of all users contain.
+SqlStatus CheckMayMarkTemplate(const SessionState& session, std::string_view name) {
+  if (name != "template1" || ClusterActor(session)->administers) return {};
+  return Refuse("42501", "permission denied to define the default template");
+}
+
+/// Returns the template's name; "": the new database is empty.
+SqlResult<std::string> ChooseTemplate(const SessionState& session, std::string name) {
+  if (name.empty()) name = "template1";
+  const bool is_marked = IsTemplateDatabase(session, name);
+  // Earlier releases ignore a database that merely has one of these names.
+  if (name == "template0" || (name == "template1" && !is_marked)) return "";
+  COT_TRY(CheckHasDatabaseOptions(session, "a database as a template"));
+  COT_TRY(CheckDatabaseExists(session, name));
+  // A legacy grant would let the new owner read every table of the copy.
+  if ((is_marked && !UsesLegacyGrants(session)) || CheckOwnsDatabase(session, name)) return name;
+  return Refuse("42501", fmt::format("permission denied to copy database \"{}\"", name));
+}
+
+Task<SqlStatus> CreateWithOptions(SessionState* session, std::string name,
+                                  DatabaseOptions options) {
+  const Database::Host& host = session->database.host;
+  COT_CO_TRY(CheckDatabaseFlags(*session, options));
+  if (options.is_template == true) COT_CO_TRY(CheckMayMarkTemplate(*session, name));
+  NewDatabase wanted{.name = name, .check_running = [session] { return session->CheckRunning(); }};
+  COT_CO_ASSIGN(wanted.source, ChooseTemplate(*session, options.source));
+  catalog::Locale inherited;
+  if (!wanted.source.empty()) {
+    COT_CO_ASSIGN(const CatalogPtr source, co_await host.catalog_of(wanted.source));
+    inherited = LocaleOf(*source);
+    if (DatabaseSecurityIn(VisibleUsers(*session), wanted.source).c_ctype())
+      inherited.set_c_ctype(true);
+  }
+  COT_CO_ASSIGN(const catalog::Locale locale, LocaleOfOptions(options, inherited));
+  if (!wanted.source.empty() && !IsSameLocale(locale, inherited))
+    co_return Refuse("22023", "the new locale is incompatible with that of the template database");
+  if (!locale.icu().empty()) COT_CO_TRY(CheckHasDatabaseOptions(*session, "an ICU locale"));
+  if (host.has_feature(Feature::kSqlDatabaseOptions)) wanted.locale = locale;
+  COT_CO_TRY(co_await host.create_database(std::move(wanted)));
+  if (HasOwnership(*session)) AddRoleChange(*session, DatabaseRecordChange(name, options, locale));
+  co_return SqlStatus();
 }
 
 SqlStatus CheckDatabaseStatement(SqlSession& session, std::string_view tag) {
@@ -121,6 +133,30 @@ SqlStatus CheckMayDropDatabase(const SessionState& session, const std::string& n
   return Refuse(
       "42501",
       "permission denied: DROP DATABASE needs the admin permission, or an owner with CREATEDB");
+}
+
+SqlStatus CheckMayRenameDatabase(const SessionState& session, const std::string& from,
+                                 const std::string& to) {
+  COT_TRY(CheckHasDatabaseOptions(session, "ALTER DATABASE ... RENAME"));
+  COT_TRY(CheckDatabaseExists(session, from));
+  // The old name is lost as by a DROP, and the new one is taken as by a CREATE.
+  if (!CheckMayDropDatabase(session, from) ||
+      !CheckMayCreateDatabase(session, to, ClusterActor(session)->id))
+    return Refuse("42501", "permission denied to rename database");
+  if (from == session.start.database) return Refuse("0A000", "current database cannot be renamed");
+  for (const std::string& name : {from, to}) {
+    if (name.starts_with("coterie-") || name == "sagas" || name == "live-views")
+      return Refuse("42939", fmt::format("database name \"{}\" is reserved", name));
+  }
+  return CheckMayMarkTemplate(session, to);
+}
+
+/// So that a statement sees the databases, owners and options that another node has just stored.
+Task<SqlStatus> BeginDatabaseStatement(SqlSession* session, std::string_view tag) {
+  COT_CO_TRY(CheckDatabaseStatement(*session, tag));
+  const Status current = co_await session->state().database.host.refresh_databases();
+  if (!current) co_return RefuseForControl("look up", current.error());
+  co_return SqlStatus();
 }
 
 bool ListsConnect(const catalog::Acl& acl, RoleId role) {
@@ -206,29 +242,40 @@ SqlStatus CheckDatabaseExists(const SessionState& session, const std::string& na
   return Refuse("3D000", fmt::format("database \"{}\" does not exist", name));
 }
 
+SqlStatus CheckOwnsDatabase(const SessionState& session, const std::string& name) {
+  const ActorPtr actor = ClusterActor(session);
+  if (actor->administers) return {};
+  const RoleId owner = OwnerOf(DatabaseSecurityIn(VisibleUsers(session), name).security());
+  const access::Rights* const rights = RightsOf(session, *actor);
+  if (actor->roles.contains(owner) || rights == nullptr || HasAllOfDatabase(*rights, name))
+    return {};
+  return DenyOwnership("database", name);
+}
+
 Task<SqlStatus> CreateDatabase(SqlSession* session, const PgQuery__CreatedbStmt* s) {
   SessionState& state = session->state();
-  COT_CO_ASSIGN(const std::string named, ReadDatabaseOptions(COT_NODES(s, options)));
+  COT_CO_ASSIGN(const DatabaseOptions options,
+                ReadDatabaseOptions(COT_NODES(s, options), /*creates=*/true));
   const ActorPtr actor = CurrentActor(state);
   RoleId owner = actor->unrestricted ? kBootstrapRole : actor->id;
-  if (!named.empty()) {
-    COT_CO_ASSIGN(owner, RoleIdOf(state, named));
+  if (!options.owner.empty()) {
+    COT_CO_ASSIGN(owner, RoleIdOf(state, options.owner));
   }
-  SqlStatus done = CheckDatabaseStatement(*session, "CREATE DATABASE");
+  SqlStatus done = co_await BeginDatabaseStatement(session, "CREATE DATABASE");
   if (done) done = CheckMayCreateDatabase(state, s->dbname, owner);
-  if (done) done = co_await state.database.host.create_database(s->dbname);
+  if (done) done = co_await CreateWithOptions(&state, s->dbname, options);
   AuditDatabase(state, "CREATE DATABASE", s->dbname, done);
   if (done && owner != kPublicRoleId)
     AddRoleChange(state, DatabaseOwnerChange(state, s->dbname, owner));
-  if (done && HasOwnership(state) && AsksForCtypeC(COT_NODES(s, options)))
-    AddRoleChange(state, CtypeChange(s->dbname));
   co_return done;
 }
 
 Task<SqlStatus> DropDatabase(SqlSession* session, const PgQuery__DropdbStmt* s) {
   SessionState& state = session->state();
-  SqlStatus done = CheckDatabaseStatement(*session, "DROP DATABASE");
+  SqlStatus done = co_await BeginDatabaseStatement(session, "DROP DATABASE");
   if (done) done = CheckMayDropDatabase(state, s->dbname);
+  if (done && IsTemplateDatabase(state, s->dbname))
+    done = Refuse("42809", "cannot drop a template database");
   if (done && state.start.database == s->dbname)
     done = Refuse("55006", "cannot drop the currently open database");
   const bool force = s->n_options > 0;  // the grammar has no other option
@@ -237,6 +284,34 @@ Task<SqlStatus> DropDatabase(SqlSession* session, const PgQuery__DropdbStmt* s) 
   if (done || !s->missing_ok || done.error().state != "3D000") co_return done;
   state.Notice("NOTICE", {.state = "00000", .message = done.error().message + ", skipping"});
   co_return SqlStatus();
+}
+
+bool RenamesDatabase(const Node& statement) {
+  return statement.node_case == COT_NODE(RENAME_STMT) &&
+         statement.rename_stmt->rename_type == PG_QUERY__OBJECT_TYPE__OBJECT_DATABASE;
+}
+
+Task<SqlStatus> RenameDatabase(SqlSession* session, const PgQuery__RenameStmt* s) {
+  const SessionState& state = session->state();
+  SqlStatus done = co_await BeginDatabaseStatement(session, "ALTER DATABASE ... RENAME");
+  if (done) done = CheckMayRenameDatabase(state, s->subname, s->newname);
+  if (done) done = co_await state.database.host.rename_database(s->subname, s->newname);
+  AuditDatabase(state, fmt::format("ALTER DATABASE RENAME TO {}", s->newname), s->subname, done);
+  co_return done;
+}
+
+SqlStatus AlterDatabase(SessionState& session, const PgQuery__AlterDatabaseStmt& s) {
+  COT_ASSIGN(const DatabaseOptions options,
+             ReadDatabaseOptions(COT_NODES(&s, options), /*creates=*/false));
+  COT_TRY(CheckDatabaseExists(session, s.dbname));
+  COT_TRY(CheckOwnsDatabase(session, s.dbname));
+  COT_TRY(CheckDatabaseFlags(session, options));
+  if (options.allows_connections == false && session.start.database == s.dbname)
+    return Refuse("22023", "cannot disallow connections for current database");
+  if (options.is_template == true) COT_TRY(CheckMayMarkTemplate(session, s.dbname));
+  COT_TRY(CheckMayChange(session));
+  AddRoleChange(session, DatabaseRecordChange(s.dbname, options));
+  return {};
 }
 
 SqlStatus ChangeDatabaseOwner(SessionState& session, const PgQuery__AlterOwnerStmt& s) {

@@ -9,6 +9,7 @@
 #include "sql/expr/routine_call.h"
 #include "sql/scoped_assign.h"
 #include "sql/serve/cursors.h"
+#include "sql/serve/databases.h"
 #include "sql/serve/portal.h"
 #include "sql/state/offloader.h"
 
@@ -27,6 +28,8 @@ std::string_view NeedsOwnTransaction(const Node& statement) {
       return "CREATE DATABASE";
     case COT_NODE(DROPDB_STMT):
       return "DROP DATABASE";
+    case COT_NODE(RENAME_STMT):
+      return RenamesDatabase(statement) ? "ALTER DATABASE ... RENAME" : "";
     case COT_NODE(INDEX_STMT):
       return statement.index_stmt->concurrent != 0 ? "CREATE INDEX CONCURRENTLY" : "";
     case COT_NODE(DROP_STMT):

@@ -75,6 +75,9 @@ SqlResult<std::string> RunRoleStatement(SessionState& session, const Node& node,
                                     : node.alter_role_set_stmt->role->rolename,
                                 *node.alter_role_set_stmt->setstmt);
       return "ALTER ROLE";
+    case COT_NODE(ALTER_DATABASE_STMT):
+      COT_TRY(AlterDatabase(session, *node.alter_database_stmt));
+      return "ALTER DATABASE";
     case COT_NODE(ALTER_DATABASE_SET_STMT):
       COT_TRY(AlterDatabaseSetting(session, *node.alter_database_set_stmt));
       *audited = AuditedSetting("DATABASE", node.alter_database_set_stmt->dbname,
@@ -98,6 +101,7 @@ bool IsRoleStatement(const SessionState& session, const Node& statement) {
     case COT_NODE(DROP_ROLE_STMT):
     case COT_NODE(GRANT_ROLE_STMT):
     case COT_NODE(ALTER_ROLE_SET_STMT):
+    case COT_NODE(ALTER_DATABASE_STMT):
     case COT_NODE(ALTER_DATABASE_SET_STMT):
       return true;
     case COT_NODE(COMMENT_STMT):

@@ -8,7 +8,6 @@
 
 #include "base/coding.h"
 #include "base/feature.h"
-#include "node/control/needed_keyspace.h"
 #include "resilience/backoff.h"
 #include "sql/serve/sql_session.h"
 #include "sql/state/statistics/statistics_cache.h"
@@ -25,28 +24,6 @@ constexpr Duration kPatience = 10s;
 constexpr Duration kSessionsEndWithin = 5s;  ///< as long as PostgreSQL's DROP DATABASE waits
 constexpr Duration kListenersCheckInterval = 3s;
 constexpr Duration kListenersEndAfter = 15s;  ///< without reaching a majority
-
-bool IsDatabase(const placement::Keyspace* keyspace) {
-  return keyspace != nullptr && keyspace->promise.partition == keyspace::Partition::kRange;
-}
-
-std::unexpected<SqlError> RefuseForControl(std::string_view what, const Error& error) {
-  const bool bad_name =
-      error.code == ErrorCode::kPromiseContradiction || error.code == ErrorCode::kInvalidArgument;
-  const bool unknown = error.outcome == Outcome::kUnknown;
-  return Refuse(
-      bad_name  ? "42602"
-      : unknown ? "40003"
-                : "57P03",
-      fmt::format("cannot {} the database: {}", what, bad_name ? error.message : Describe(error)));
-}
-
-Task<Status> MakeDatabaseKeyspace(runtime::World& world, node::Control& control, std::string name,
-                                  Instant deadline) {
-  return node::MakeNeededKeyspace(
-      &world.executor(), &control,
-      {.name = std::move(name), .partition = keyspace::Partition::kRange}, deadline);
-}
 
 /// A lane runs posted work in the order of its arrival, whoever has posted it.
 Task<void> AwaitPosted(runtime::Lane* lane) {
@@ -230,6 +207,21 @@ void Server::ForgetDropped() {
   });
 }
 
+void Server::ShareKeyspaces(Database* database) {
+  Database::Host& host = database->host;
+  host.databases = [this] { return DatabaseNames(); };
+  host.refresh_databases = [this] { return control_.Newest(world_.Now() + kPatience); };
+  host.create_database = [this](NewDatabase wanted) {
+    return keyspaces_.Create(std::move(wanted));
+  };
+  host.rename_database = [this](std::string from, std::string to) {
+    return keyspaces_.Rename(std::move(from), std::move(to));
+  };
+  host.drop_database = [this](std::string name, bool force) {
+    return Drop(std::move(name), force);
+  };
+}
+
 std::shared_ptr<Database> Server::DatabaseOf(const std::string& name, ShardId identity,
                                              node::Ranges& ranges) {
   ForgetDropped();
@@ -266,20 +258,17 @@ std::shared_ptr<Database> Server::DatabaseOf(const std::string& name, ShardId id
   ShareLeases(database.get(), name);
   ShareTableLocks(database.get(), name, identity);
   database->offloader = offloader_;
-  database->host.dropped = [this, name, identity, seen = std::uint64_t{0}]() mutable {
+  database->host.dropped = [this, name, identity, seen = std::uint64_t{0}, gone = false]() mutable {
     const placement::ClusterMapPtr map = directory_.map();
-    if (seen != 0 && map->version == seen) return false;  // each request asks
+    if (seen != 0 && map->version == seen) return gone;  // each request asks
     const placement::Keyspace* const now = map->Find(name);
-    if (now == nullptr || now->shards.front().id != identity) return true;
+    // A renamed keyspace may get its name back, but this object has been forgotten by then.
+    gone = gone || now == nullptr || now->shards.front().id != identity;
     seen = map->version;
-    return false;
+    return gone;
   };
   database->host.being_restored = [this, name] { return control_.IsBeingRestored(name); };
-  database->host.databases = [this] { return DatabaseNames(); };
-  database->host.create_database = [this](std::string other) { return Create(std::move(other)); };
-  database->host.drop_database = [this](std::string other, bool force) {
-    return Drop(std::move(other), force);
-  };
+  ShareKeyspaces(database.get());
   database->host.temp_dir = temp_dir_;
   ShareStatistics(database.get(), name);
   database->channels().OnNotify(
@@ -311,8 +300,7 @@ Task<SqlResult<CatalogPtr>> Server::LatestCatalogOf(std::string name) {
 }
 
 Task<SqlStatus> Server::MakeKeyspace(std::string name) {
-  const Status made =
-      co_await MakeDatabaseKeyspace(world_, control_, std::move(name), world_.Now() + kPatience);
+  const Status made = co_await keyspaces_.CreateEmpty(std::move(name));
   if (made) co_return SqlStatus();
   SqlError error{.state = "57P03", .message = "the database cannot be made now"};
   error.detail = Describe(made.error());
@@ -326,16 +314,6 @@ std::vector<std::string> Server::DatabaseNames() const {
     if (IsDatabase(&keyspace)) names.push_back(name);
   }
   return names;
-}
-
-Task<SqlStatus> Server::Create(std::string name) {
-  const Instant deadline = world_.Now() + kPatience;
-  Status done = co_await control_.Newest(deadline);
-  if (done && control_.map()->Find(name) != nullptr)
-    co_return Refuse("42P04", fmt::format("database \"{}\" already exists", name));
-  if (done) done = co_await MakeDatabaseKeyspace(world_, control_, name, deadline);
-  if (!done) co_return RefuseForControl("create", done.error());
-  co_return SqlStatus();
 }
 
 Task<SqlStatus> Server::Drop(std::string name, bool force) {
@@ -381,6 +359,12 @@ Task<SqlResult<std::unique_ptr<Session>>> Server::Connect(SessionStart start) {
   auto session = std::make_unique<SqlSession>(std::move(database), std::move(start));
   SessionState& state = session->state();
   if (connections) state.settings.SetFixed("max_connections", std::to_string(*connections));
+  const catalog::DatabaseSecurity record = DatabaseSecurityIn(VisibleUsers(state), name);
+  if (record.refuses_connections()) {
+    co_return Refuse("55000",
+                     fmt::format("database \"{}\" is not currently accepting connections", name));
+  }
+  if (record.c_ctype()) state.settings.SetFixed("lc_ctype", "C");
   ApplyStoredSettings(state);
   for (const auto& [setting, value] : state.start.settings) {
     if (!IsWord(setting, "session_authorization")) COT_CO_TRY(state.settings.Set(setting, value));

@@ -11,6 +11,7 @@
 #include "node/control/control.h"
 #include "node/route/directory.h"
 #include "runtime/world.h"
+#include "sql/serve/database_keyspaces.h"
 #include "sql/serve/notifier.h"
 #include "sql/session.h"
 #include "sql/state/activity/monitor.h"
@@ -61,12 +62,12 @@ class Server {
  private:
   runtime::Task<SqlStatus> MakeKeyspace(std::string name);
   /// See Database::Host.
-  runtime::Task<SqlStatus> Create(std::string name);
   runtime::Task<SqlStatus> Drop(std::string name, bool force);
   std::vector<std::string> DatabaseNames() const;
   /// `identity`: the keyspace's first shard, which no other keyspace ever has.
   std::shared_ptr<Database> DatabaseOf(const std::string& name, ShardId identity,
                                        node::Ranges& ranges);
+  void ShareKeyspaces(Database* database);
   /// Their sessions keep them until they end, at their next statement.
   void ForgetDropped();
   /// Has the servers of the other reactors run `work`, soon and in order.
@@ -136,6 +137,7 @@ class Server {
   const Instant started_ = world_.BootNow();
   const std::shared_ptr<Offloader> offloader_ = std::make_shared<Offloader>(world_);
   const std::shared_ptr<Monitor> monitor_ = std::make_shared<Monitor>(world_);
+  DatabaseKeyspaces keyspaces_{world_, directory_, control_, *monitor_};
   std::int32_t last_process_ = 0;  // of NextProcess, on this reactor
   std::map<std::string, std::shared_ptr<Database>, std::less<>> databases_;
   std::set<NodeId> silent_nodes_;  // that get no updates of table locks

@@ -43,16 +43,6 @@ struct SettingChange {
   std::optional<std::string> value{};  ///< nullopt: it is removed
 };
 
-SqlStatus CheckOwnsDatabase(const SessionState& session, const std::string& name) {
-  const ActorPtr actor = ClusterActor(session);
-  if (actor->administers) return {};
-  const RoleId owner = OwnerOf(DatabaseSecurityIn(VisibleUsers(session), name).security());
-  const access::Rights* const rights = RightsOf(session, *actor);
-  if (actor->roles.contains(owner) || rights == nullptr || HasAllOfDatabase(*rights, name))
-    return {};
-  return DenyOwnership("database", name);
-}
-
 /// The name as pg_settings spells it.
 std::string StoredSettingName(std::string_view written) {
   const auto all = AllSettings();

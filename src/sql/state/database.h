@@ -41,6 +41,13 @@ class Work;
 /// happened, 54000 it is too large for a transaction, 58000 whatever else.
 SqlError ErrorOf(const Error& error);
 
+struct NewDatabase {
+  std::string name;
+  std::string source{};  ///< its template; "": it begins empty
+  catalog::Locale locale{};
+  std::function<SqlStatus()> check_running{};  ///< an error stops the copy
+};
+
 /// One database on one reactor: its keyspace, and what all sessions here share.
 class Database {
  public:
@@ -92,7 +99,11 @@ class Database {
     /// The names of the cluster's databases.
     std::function<std::vector<std::string>()> databases = [] { return std::vector<std::string>(); };
     /// Empty: the node has no cluster. Errors: 42P04, 42602, 57P03.
-    std::function<runtime::Task<SqlStatus>(std::string name)> create_database{};
+    std::function<runtime::Task<SqlStatus>(NewDatabase wanted)> create_database{};
+    /// Errors: the same; 3D000, 0A000; 55006, it has sessions or prepared transactions.
+    std::function<runtime::Task<SqlStatus>(std::string from, std::string to)> rename_database{};
+    /// Tries to learn of all databases that have been created so far, on any node.
+    std::function<runtime::Task<Status>()> refresh_databases{};
     /// `force`: also if it has sessions on this node. Errors: 3D000, 55006, 57P03.
     std::function<runtime::Task<SqlStatus>(std::string name, bool force)> drop_database{};
     std::string temp_dir{};  ///< for spill files; "": statements do not spill

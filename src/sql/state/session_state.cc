@@ -88,6 +88,7 @@ std::shared_ptr<const Context> SessionState::MakeContext() const {
   out->call.clock = [&world] { return TimestampNow(world); };
   out->call.search = ReadSearchSettings(settings);
   out->settings_revision = settings.revision();
+  out->call.seeded = settings.seeded;
   out->call.random = [&world] { return world.random().Next(); };
   return out;
 }

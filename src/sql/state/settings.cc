@@ -183,6 +183,10 @@ constexpr SettingInfo kSettings[] = {
     {"xmloption", "content", Kind::kEnum, false, "content,document"},
 };
 
+/// As in PostgreSQL, pg_settings and SHOW ALL leave these out.
+constexpr SettingInfo kUnlistedSettings[] = {{"default_with_oids", "off", Kind::kBool},
+                                             {"seed", "unavailable", Kind::kText}};
+
 std::string Lower(std::string_view text) {
   std::string out(text);
   for (char& c : out) c = static_cast<char>(std::tolower(static_cast<unsigned char>(c)));
@@ -191,6 +195,9 @@ std::string Lower(std::string_view text) {
 
 const SettingInfo* FindInfo(std::string_view name) {
   const std::string wanted = Lower(name);
+  for (const SettingInfo& info : kUnlistedSettings) {
+    if (info.name == wanted) return &info;
+  }
   const auto found =
       std::ranges::find(kSettings, wanted, [](const SettingInfo& s) { return Lower(s.name); });
   return found == std::end(kSettings) ? nullptr : &*found;
@@ -321,7 +328,7 @@ SqlStatus CheckHonored(const SettingInfo& info, const std::string& value) {
   if (name == "lc_monetary" || name == "lc_numeric" || name == "lc_time") {
     honored = IsEnglish(value);
   } else if (name == "array_nulls" || name == "timezone_abbreviations" ||
-             name == "default_table_access_method") {
+             name == "default_table_access_method" || name == "default_with_oids") {
     honored = Lower(value) == Lower(info.initial);
   } else if (name == "default_tablespace") {
     honored = value.empty() || value == "pg_default";
@@ -329,6 +336,14 @@ SqlStatus CheckHonored(const SettingInfo& info, const std::string& value) {
   if (honored) return {};
   return Refuse("0A000",
                 fmt::format("value \"{}\" of parameter \"{}\" is not supported", value, name));
+}
+
+SqlStatus SetSeed(std::string_view value, SeededRandom* random) {
+  const auto seed = RealFromText(value, false);
+  if (!seed || !(std::fabs(*seed) <= 1))
+    return Refuse("22023", fmt::format("seed {} is not a number from -1 to 1", value));
+  random->Seed(*seed);
+  return {};
 }
 
 /// "all", "none", or a list of the checks of plpgsql.extra_errors.
@@ -422,6 +437,8 @@ const std::string& Settings::Get(std::string_view name) const {
       by_name[known.key] = known;
       by_name[std::string(info.name)] = std::move(known);
     }
+    for (const SettingInfo& info : kUnlistedSettings)
+      by_name[std::string(info.name)].initial = info.initial;
     return by_name;
   }();
   static const std::string kNone;
@@ -456,6 +473,7 @@ SqlStatus Settings::Set(std::string_view name, std::string value, bool local) {
     return Refuse("42602", fmt::format("invalid configuration parameter name \"{}\"", name));
   }
   if (info != nullptr) {
+    if (key == "seed") return value == info->initial ? SqlStatus() : SetSeed(value, seeded.get());
     const auto at_start = initial_.find(key);
     const std::string_view initial =
         at_start == initial_.end() ? info->initial : std::string_view(at_start->second);

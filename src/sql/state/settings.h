@@ -3,6 +3,7 @@
 #include <cstdint>
 #include <functional>
 #include <map>
+#include <memory>
 #include <optional>
 #include <span>
 #include <string>
@@ -11,6 +12,7 @@
 #include <vector>
 
 #include "sql/error.h"
+#include "sql/types/seeded_random.h"
 
 namespace coterie::sql {
 
@@ -77,6 +79,9 @@ class Settings {
   /// Decides whether `role`, `session_authorization`, `session_replication_role` or a setting of
   /// pg_stat_statements may be set to a value, by whichever statement or function.
   std::function<SqlStatus(std::string_view name, std::string_view value)> check_change;
+
+  /// What `seed` sets. No rollback takes that back.
+  std::shared_ptr<SeededRandom> seeded = std::make_shared<SeededRandom>();
 
   void BeginTransaction() { in_transaction_ = true; }
   void EndTransaction(bool committed);

@@ -31,6 +31,7 @@ class PatternCache {
 };
 
 struct SearchSettings;
+class SeededRandom;
 
 /// What a function may look at beside its arguments.
 struct CallContext {
@@ -41,6 +42,7 @@ struct CallContext {
   std::size_t result_bytes_max = 64u << 20;        ///< repeat() and the like: 54000 beyond
   PatternCache* patterns = nullptr;                ///< null: each call compiles its own
   std::shared_ptr<const SearchSettings> search{};  ///< search/settings.h; null: the defaults
+  std::shared_ptr<SeededRandom> seeded{};  ///< the session's, for random() alone; may be null
 };
 
 /// A row of pg_proc whose result depends on its arguments and the context alone. What looks into

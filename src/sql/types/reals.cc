@@ -1,4 +1,5 @@
 #include "sql/types/reals.h"
+#include "sql/types/seeded_random.h"
 
 #include <cmath>
 #include <numbers>
@@ -163,6 +164,8 @@ COT_SQL(Radians, "radians") {
 }
 COT_SQL(Pi, "dpi") { return Datum(std::numbers::pi); }
 COT_SQL(RandomReal, "drandom") {
+  if (context.seeded != nullptr && context.seeded->is_seeded())
+    return Datum(context.seeded->Next());
   return Datum(static_cast<double>(context.random() >> 11) * 0x1p-53);
 }
 

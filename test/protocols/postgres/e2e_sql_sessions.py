@@ -136,7 +136,7 @@ def roles_have_single_privileges(demo):
 def databases_are_created_and_dropped(demo):
     with session(demo) as one:
         expect(one, "CREATE DATABASE shop TEMPLATE template0 ENCODING 'UTF8'", ("CREATE DATABASE shop", "42P04"),
-               ('CREATE DATABASE "No Name"', "42602"), ("CREATE DATABASE copy TEMPLATE shop", "0A000"),
+               ('CREATE DATABASE "No Name"', "42602"), ("CREATE DATABASE copy TEMPLATE nosuch", "3D000"),
                ("CREATE DATABASE other OWNER nosuch", "42704"), ("BEGIN; CREATE DATABASE other", "25001"), "ROLLBACK",
                ("DROP DATABASE postgres", "55006"), ("DROP DATABASE main", "3D000"), "DROP DATABASE IF EXISTS other")
         with session(demo, "n2", dbname="shop") as there:
