@@ -44,18 +44,29 @@ bool AreAlikeTrees(const logical::Node& a, const logical::Node& b);
 bool AreAlikeValues(const ExprPtr& a, const ExprPtr& b) {
   if (a == nullptr || b == nullptr) return a == b;
   if (a->kind != b->kind || a->type != b->type) return false;
-  if (a->kind == Kind::kSlot) return a->name == b->name;
+  if (a->kind == Kind::kSlot) return a->name == b->name && a->place.depth == b->place.depth;
   if (a->kind == Kind::kConstant) return IsSame(*a, *b);
   if (a->kind == Kind::kSubquery)
     return AreAlikeTrees(*a->query->root, *b->query->root) &&
            std::ranges::equal(a->query->outputs, b->query->outputs, AreAlikeValues);
-  return a->call.function == b->call.function && a->comparison == b->comparison &&
+  return a->call.function == b->call.function &&
+         (a->kind != Kind::kField || a->place == b->place) && a->comparison == b->comparison &&
          (a->kind != Kind::kSession || a->session->name == b->session->name) &&
          std::ranges::equal(a->arguments, b->arguments, AreAlikeValues);
 }
 
 bool AreAlikeTrees(const logical::Node& a, const logical::Node& b) {
-  if (a.kind != b.kind || a.join != b.join) return false;
+  const auto call_of = [](const AggregateCall& one) {
+    return std::pair(one.call.aggregate->oid, one.distinct);
+  };
+  const auto order_of = [](const SortKey& key) {
+    return std::pair(key.descending, key.nulls_first);
+  };
+  if (a.kind != b.kind || a.join != b.join || a.operation != b.operation || a.all != b.all ||
+      !std::ranges::equal(a.aggregates, b.aggregates, {}, call_of, call_of) ||
+      !std::ranges::equal(a.keys, b.keys, {}, order_of, order_of)) {
+    return false;
+  }
   if (a.scan != nullptr && a.scan->table->oid() != b.scan->table->oid()) return false;
   const auto values_of = [](const logical::Node& node) {
     logical::Exprs all;

@@ -22,6 +22,14 @@ Datum FirstConstantArgument(const Expr& call) {
   return is_known ? call.arguments[0]->value : Datum();
 }
 
+/// Whether casts and built-in functions read the setting without naming it.
+bool IsCallSetting(std::string_view name) {
+  constexpr std::string_view kNames[] = {
+      "bytea_output",       "datestyle",     "default_text_search_config",
+      "extra_float_digits", "intervalstyle", "timezone"};
+  return name.starts_with("pg_trgm.") || std::ranges::count(kNames, name) > 0;
+}
+
 bool MayShareName(const std::set<std::string>& a, const std::set<std::string>& b) {
   return !b.empty() && std::ranges::any_of(a, [&b](const std::string& name) {
     return name.empty() || b.contains(name) || b.contains("");
@@ -61,9 +69,9 @@ void SessionEffects::Add(const catalog::Function& function) {
     return body.size() == kSearchedBytesMax || body.contains(name);
   };
   if (names("currval") || names("lastval")) sequences_.read.emplace();
-  if (names("nextval") || names("setval")) sequences_.changed.emplace();
+  if (names("nextval") || names("setval") || names("insert")) sequences_.changed.emplace();
   if (names("current_setting")) settings_.read.emplace();
-  if (names("set_config")) settings_.changed.emplace();
+  if (names("set_config") || names("set local")) settings_.changed.emplace();
 }
 
 void SessionEffects::AddBuiltInCall(const Expr& call) {
@@ -73,6 +81,8 @@ void SessionEffects::AddBuiltInCall(const Expr& call) {
     const Datum oid = FirstConstantArgument(call);
     (advances ? sequences_.changed : sequences_.read)
         .insert(oid.is_integer() ? std::to_string(oid.integer()) : "");
+  } else if (name == "set_limit") {
+    settings_.changed.emplace("pg_trgm.similarity_threshold");
   } else if (name == "set_config" || name == "current_setting") {
     const Datum setting = FirstConstantArgument(call);
     (name == "set_config" ? settings_.changed : settings_.read)
@@ -82,7 +92,8 @@ void SessionEffects::AddBuiltInCall(const Expr& call) {
 
 bool SessionEffects::DependsOn(const SessionEffects& other) const {
   return MayShareName(sequences_.read, other.sequences_.changed) ||
-         MayShareName(settings_.read, other.settings_.changed);
+         MayShareName(settings_.read, other.settings_.changed) ||
+         std::ranges::any_of(other.settings_.changed, IsCallSetting);
 }
 
 }  // namespace coterie::sql

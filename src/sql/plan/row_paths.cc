@@ -137,7 +137,8 @@ Path Search::ComputePath(const NodePtr& node, const Goal& goal) {
   for (std::size_t i = 0; i < node->values.size(); ++i)
     estimator_.AddColumn(node->columns[i], node->values[i]);
   const SessionEffects effects(node->values);
-  const bool single_rows = effects.reads() && effects.DependsOn(SessionEffects(*node->input()));
+  const bool single_rows =
+      node->input()->is_volatile && effects.DependsOn(SessionEffects(*node->input()));
   const bool lazy =
       goal.wanted != Goal::kAll || effects.reads() ||
       std::ranges::any_of(node->values, [](const ExprPtr& e) { return IsVolatile(*e); });
