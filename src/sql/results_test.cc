@@ -31,6 +31,20 @@ TEST(Results, SubstringWarnsOfUntypedPositions) {
   EXPECT_FALSE(db.session().TakeTold().notices.empty());
 }
 
+TEST(Results, AnOlderIndexKeepsTheOutputFormOfABoolean) {
+  testing::Bed db;
+  db.SetVersion(11);
+  ASSERT_EQ(db.Ask("CREATE TABLE t (a text, b bool, old text GENERATED ALWAYS AS (a || b) STORED);"
+                   "CREATE UNIQUE INDEX ON t ((a || b)); INSERT INTO t VALUES ('is ', true)")
+                .error,
+            "");
+  db.SetVersion(12);
+  EXPECT_EQ(db.Line("INSERT INTO t VALUES ('is ', true), ('is ', false) ON CONFLICT ((a || b)) DO "
+                    "NOTHING RETURNING old"),
+            "is f");
+  EXPECT_EQ(db.Line("SELECT old FROM t WHERE a || b = 'is true'"), "is t");
+}
+
 TEST(Results, Version11GetsNoDefinitionThatItWouldMisread) {
   testing::Bed db;
   db.SetVersion(11);

@@ -9,6 +9,7 @@
 #include "sql/bind/json_records.h"
 #include "sql/bind/ordered_sets.h"
 #include "sql/bind/routine_binder.h"
+#include "sql/bind/text_rules.h"
 #include "sql/catalog/routines.h"
 #include "sql/catalog/set_functions.h"
 #include "sql/types/coercion.h"
@@ -112,6 +113,7 @@ SqlResult<ExprPtr> Binder::BindResolved(FunctionCall call, Exprs arguments, int 
   out->modifier = RecordModifierOf(call);
   out->call = std::move(call);
   out->location = location;
+  if (common_types_) AddOperandTextCast(out.get(), context_->names.get());
   if (!IsJsonRecordCall(*out)) return CollationBinder(*this).Apply(std::move(out));
   if (out->arguments[0]->type == out->type) out->modifier = out->arguments[0]->modifier;
   if (ReturnsSet(*out)) return out;

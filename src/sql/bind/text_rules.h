@@ -15,6 +15,10 @@ bool HasVersion11TextRules(const SessionState& session);
 /// The function that `call` needs for its pattern to be of that dialect.
 const Function* FunctionInDialect(const Expr& call, RegexDialect dialect);
 
+/// `||`, quote_literal and quote_nullable cast a value to text, which for a boolean or an address
+/// is not its output form. Adds that cast to such a call. Version 11 took the output form.
+void AddOperandTextCast(Expr* call, const ObjectNames* names);
+
 /// `expression` as version 11 computes it. Requires: it has no subqueries.
 ExprPtr WithVersion11Patterns(const ExprPtr& expression);
 
