@@ -93,6 +93,14 @@ def a_deny_that_cannot_match_is_refused(demo):
         claim(error_of(demo, "PUT", "/ledger?policy", denial(*statement)) is None, f"{statement} is accepted")
 
 
+def a_copy_source_in_the_query_is_refused(demo):
+    send(demo, "PUT", "/copies")
+    for key in ("from", "to"):
+        send(demo, "PUT", f"/copies/{key}", key)
+    found = send(demo, "PUT", "/copies/to?x-amz-copy-source=copies%2Ffrom")[0], send(demo, "GET", "/copies/to")[1]
+    claim(found == (501, b"to"), "the destination is not emptied", found)
+
+
 def users_get_keys(demo):
     for user in ("root", *GRANTS):
         does(demo, "user", "add", user, "--new-password-file", "-", stdin="secret\n")
@@ -178,6 +186,7 @@ if __name__ == "__main__":
         stated_checksums_are_verified,
         contradictory_lifecycle_rules_are_refused,
         a_deny_that_cannot_match_is_refused,
+        a_copy_source_in_the_query_is_refused,
         users_get_keys,
         a_deny_covers_every_way_to_the_object,
         each_operation_needs_its_grant,
