@@ -196,7 +196,7 @@ Status ConfigureBucket(const FsOptions& options, const ObjectStore& store) {
   // An older node ignores these headers.
   if (options.permissions == "enforced") {
     COT_ASSIGN(const std::string xml, store.OptionsOf(ask.object));
-    if (S3Document(xml).Text("Permissions").empty())
+    if (S3Document(xml).Text("Permissions") != options.permissions)
       return Fail(ErrorCode::kUnimplemented, "Permissions are not enforced. Upgrade all nodes.");
   }
   if (!options.confine_to.empty() && options.confine_to != keyspace::kNoDataCenter) {

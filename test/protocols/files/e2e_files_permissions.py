@@ -47,8 +47,9 @@ CASES = [
 def hdfs(demo, user, path, operation):
     """The name of the exception, or the response."""
     method = next((method for prefix, method in METHODS.items() if operation.startswith(prefix)), "PUT")
+    body = b"x" if operation == "APPEND" else None
     login = {"Authorization": "Basic " + base64.b64encode(f"{user}:secret".encode()).decode()}
-    status, text, _ = send(demo, method, f"/webhdfs/v1{path}?data=true&op={operation}", None, login, port=9870)
+    status, text, _ = send(demo, method, f"/webhdfs/v1{path}?data=true&op={operation}", body, login, port=9870)
     return json.loads(text)["RemoteException"]["exception"] if status >= 400 else json.loads(text or "{}")
 
 
@@ -102,6 +103,7 @@ def new_entries_get_their_attributes(demo):
     succeeds(demo, "ada", "/lake/made/f", "CREATE")
     succeeds(demo, "ada", "/lake/private/deep", "MKDIRS&permission=500")
     succeeds(demo, "eve", "/lake/private", "MKDIRS&permission=777")
+    succeeds(demo, "root", "/lake/made/f", "APPEND")
     for path, bits in {"made": 755, "made/f": 644, "private": 700, "private/deep": 500}.items():
         claim(shown(demo, f"/lake/{path}") == f"ada staff {bits}", f"{path} has {bits}", shown(demo, f"/lake/{path}"))
     claim(hdfs(demo, "eve", "/lake/private/no/such", "GETFILESTATUS") == DENIED, "a closed directory hides what it lacks")
