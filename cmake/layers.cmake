@@ -7,7 +7,7 @@ set(COTERIE_LAYERS
     "protocols=speed=cql|door/(common|etcd|redis|postgres|kafka|cql)"
     "http=size=door"
     "sql_types=speed=sql/types"
-    "sql_schema=size=sql/(define|system|explain|views|follow)"
+    "sql_schema=size=sql/(define|system|explain|print|views|follow)"
     "sql=speed=sql"
     "services=size=node/(control|settings)|mesh|service/(backup|commit|feeds|files|mesh|saga|views)"
     "nodes=speed=node|service"

@@ -368,9 +368,17 @@ class SqlTablePlanner {
     }
     for (catalog::Bindings::Literal& literal : *bindings->mutable_literals()) {
       const sql::Oid type = literal.type();
+      if (type == sql::type_oid::kRegnamespace) {
+        literal.set_oid(target_.SchemaOf(source_.SchemaName(literal.oid())));
+        continue;
+      }
+      const bool is_function =
+          (type == sql::type_oid::kRegproc || type == sql::type_oid::kRegprocedure) &&
+          !sql::IsExtensionMember(literal.oid());
       const bool is_relation =
           type == sql::type_oid::kRegclass && !sql::IsExtensionMember(literal.oid());
-      COT_ASSIGN(const sql::Oid oid, is_relation                       ? MapRelation(literal.oid())
+      COT_ASSIGN(const sql::Oid oid, is_relation   ? MapRelation(literal.oid())
+                                     : is_function ? MapFunction(literal.oid(), false)
                                      : type == sql::type_oid::kRegtype ? MapType(literal.oid())
                                                                        : MapObject(literal.oid()));
       literal.set_oid(oid);

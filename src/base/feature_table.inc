@@ -143,5 +143,6 @@ COT_FEATURE(kSqlRowVersions, 12)  // rows end with their xmin
 COT_FEATURE(kSqlTextRules, 12)  // definitions with PostgreSQL's regular expressions
 COT_FEATURE(kSqlDatabaseOptions, 12)  // templates, locales and renames of databases
 COT_FEATURE(kSqlExtendedStatistics, 12)  // the objects of CREATE STATISTICS
+COT_FEATURE(kSqlBoundFields, 12)  // stored ROW() values and reg* literals follow their objects
 COT_FEATURE(kSqlLocks, 12)  // table locks, and the waits for them and for advisory locks
 COT_FEATURE(kMovedRows, 12)  // the removal of a row says where an update has moved it

@@ -241,6 +241,56 @@ TEST(Definitions, AreShownAsTheyMeanNow) {
   }
 }
 
+// Claim: a view over a function, as earlier releases stored it, follows the function's row type.
+TEST(OldDefinitions, FollowTheFieldsOfFunctions) {
+  Bed db;
+  ASSERT_EQ(db.Line("CREATE TABLE t (a int, b int); INSERT INTO t VALUES (1, 2);"
+                    "CREATE FUNCTION f() RETURNS SETOF t LANGUAGE sql AS 'TABLE t';"
+                    "CREATE VIEW v AS SELECT a, ordinality FROM f() WITH ORDINALITY"),
+            "");
+  RewriteRelation(db, "v", [](catalog::Relation& view) {
+    auto& names = *view.mutable_bindings()->mutable_names();
+    names.erase(std::ranges::find(names, "a", &catalog::Bindings::Name::kind));
+  });
+  EXPECT_EQ(db.Ask("ALTER TABLE t DROP a").state, "2BP01");
+  EXPECT_EQ(db.Ask("ALTER TABLE t ALTER a TYPE text").state, "0A000");
+  ASSERT_EQ(db.Line("ALTER TABLE t RENAME a TO c; ALTER TABLE t RENAME b TO a; ALTER TABLE t ADD "
+                    "ordinality int"),
+            "");
+  EXPECT_EQ(db.Line("TABLE v"), "1,1");
+  EXPECT_EQ(db.Line(db.Line("SELECT pg_get_viewdef('v'::regclass)")), "1,1");
+}
+
+// Claim: a definition without bindings is shown with what it means, even without a search_path.
+TEST(OldDefinitions, AreShownWithTheirSchemas) {
+  Bed db;
+  ASSERT_EQ(
+      db.Line("CREATE EXTENSION citext; CREATE SEQUENCE s; CREATE TABLE e (m citext);"
+              "CREATE MATERIALIZED VIEW i WITH (inline) AS SELECT count(*) FROM e WHERE m = 'a'"),
+      "");
+  db.database().host.knows_bindings = [] { return false; };
+  ASSERT_EQ(db.Line("CREATE TABLE t (n int DEFAULT nextval('s')); CREATE VIEW v AS TABLE t"), "");
+  db.database().host.knows_bindings = [] { return true; };
+  ASSERT_EQ(db.Line("ALTER TABLE t ADD later int; SET search_path = ''"), "");
+  EXPECT_EQ(db.Line("SELECT pg_get_viewdef('public.v'::regclass)"),
+            " SELECT t.n\n   FROM public.t;");
+  EXPECT_EQ(db.Line("SELECT pg_get_expr(adbin, adrelid) FROM pg_attrdef"),
+            "nextval('public.s'::regclass)");
+  EXPECT_EQ(db.Line("SELECT pg_get_viewdef('public.i'::regclass)"),
+            " SELECT count(*) AS count\n   FROM public.e\n  WHERE (e.m OPERATOR(public.=) "
+            "'a'::public.citext);");
+}
+
+// Claim: a row type gains no field while a node could not bind the ROW() values that lack it.
+TEST(OldDefinitions, FollowNewFieldsAfterTheUpgrade) {
+  Bed db;
+  db.database().host.has_feature = [](Feature feature) { return HasFeature(11, feature); };
+  ASSERT_EQ(db.Line("CREATE TYPE c AS (a int); CREATE VIEW v AS SELECT ROW(1)::c"), "");
+  EXPECT_EQ(db.Ask("ALTER TYPE c ADD ATTRIBUTE b int").state, "0A000");
+  db.database().host.has_feature = [](Feature) { return true; };
+  EXPECT_EQ(db.Line("ALTER TYPE c ADD ATTRIBUTE b int; TABLE v"), "(1,)");
+}
+
 // Claim: a clause that is not implemented is refused, not ignored.
 TEST(Definitions, RefuseWhatTheyWouldIgnore) {
   Bed db;

@@ -23,7 +23,13 @@ ExprPtr ArgumentVariables::Named(std::string_view name) const {
 }
 
 SqlResult<Variables::Found> ArgumentVariables::Find(std::span<const std::string_view> words) {
-  if (words.size() > 1 && words[0] == function_.name()) {
+  // A stored body was checked under the name that the function had then.
+  const auto is_former_name = [this](std::string_view word) {
+    if (function_.standard_body().empty()) return false;
+    const ExprPtr parameter = Named(word);
+    return parameter == nullptr || !IsComposite(parameter->type);
+  };
+  if (words.size() > 1 && (words[0] == function_.name() || is_former_name(words[0]))) {
     if (ExprPtr value = Named(words[1])) return Found{.value = std::move(value), .words = 2};
   }
   return Found{.value = words.size() > 2 ? nullptr : Named(words[0]), .words = 1};

@@ -170,8 +170,12 @@ class Binder {
     ExprPtr value;
   };
 
-  // expressions.cc
+  // trace.cc
   SqlResult<ExprPtr> Bind(const Node* node);
+  SqlResult<FromItemPtr> BindItem(const Node* node);
+
+  // expressions.cc
+  SqlResult<ExprPtr> BindNode(const Node* node);
   SqlResult<Exprs> BindAll(Nodes nodes);
   SqlResult<ExprPtr> BindBool(const Node* node, std::string_view clause);
   SqlResult<ExprPtr> BindConstant(const PgQuery__AConst& constant);
@@ -187,6 +191,8 @@ class Binder {
   SqlResult<ExprPtr> BindValueFunction(const PgQuery__SQLValueFunction& function);
 
   // row_values.cc
+  /// The position of the field that the text calls so; -1: there is none.
+  int FindField(const RowShape& shape, std::string_view name) const;
   SqlResult<std::vector<Target>> ExpandFields(ExprPtr record);
 
   // subqueries.cc
@@ -358,7 +364,7 @@ class Binder {
 
   // from.cc
   SqlResult<FromItemPtr> BindFrom(Nodes items);
-  SqlResult<FromItemPtr> BindItem(const Node* node);
+  SqlResult<FromItemPtr> BindItemNode(const Node* node);
   SqlResult<FromItemPtr> BindTable(const PgQuery__RangeVar& name);
   SqlResult<FromItemPtr> BindSharedScan(const SharedName& shared, const PgQuery__RangeVar& name);
   SqlResult<FromItemPtr> BindJoin(const PgQuery__JoinExpr& join);

@@ -124,7 +124,7 @@ SqlResult<ExprPtr> Binder::BindFieldOrCast(const PgQuery__FuncCall& call, const 
   const std::string_view name = LastWord(COT_NODES(&call, funcname));
   const Oid from = TypeOf(*argument);
   const RowShapePtr shape = FieldsOf(from, argument->modifier);
-  const bool is_field = call.n_funcname == 1 && shape != nullptr && shape->Find(name) >= 0;
+  const bool is_field = call.n_funcname == 1 && shape != nullptr && FindField(*shape, name) >= 0;
   Oid type = 0;
   if (!is_field) {
     COT_ASSIGN(type, ResolveType(*context_->names, DottedNameOf(COT_NODES(&call, funcname))));

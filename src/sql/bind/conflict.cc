@@ -74,8 +74,11 @@ std::unexpected<SqlError> RefuseDeferrableArbiter() {
 
 SqlStatus WriteBinder::FindNamedArbiter(std::string_view name, InsertTarget* plan) {
   const catalog::Relation& table = target_.named()->stored;
+  const CatalogNames& names = *binder_.context_->names;
+  const std::string current = names.CurrentIndexName(std::string(name));
   for (const catalog::Index& index : table.indexes()) {
-    if (index.name() != name || (!index.unique() && !index.constraint())) continue;
+    if (index.name() != current || (!index.unique() && !index.constraint())) continue;
+    names.Record("i", {current}, index.oid());
     plan->arbiters.push_back(&index);
     for (const catalog::IndexPart& part : index.parts()) {
       if (part.column() != 0) level_.sources[0].used.insert(static_cast<int>(part.column()) - 1);
@@ -149,7 +152,8 @@ SqlStatus WriteBinder::BindConflict(const PgQuery__OnConflictClause& clause, Ins
   } else if (std::ranges::any_of(target_.base()->stored.indexes(), &catalog::Index::deferrable)) {
     return RefuseDeferrableArbiter();
   }
-  if (!target_.base()->is_table()) return {};  // the view's triggers take every row
+  // A view's triggers take every row, so the rest is bound only to be printed.
+  if (!target_.base()->is_table() && binder_.session_.bind_trace == nullptr) return {};
   plan->conflict = updates ? Insert::Conflict::kUpdate : Insert::Conflict::kNothing;
   if (!updates) return {};
   plan->events |= trigger_type::kUpdate;

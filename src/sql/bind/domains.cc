@@ -6,6 +6,7 @@
 
 #include "sql/bind/no_parameters.h"
 #include "sql/bind/text_rules.h"
+#include "sql/bind/trace.h"
 #include "sql/bind/type_binders.h"
 #include "sql/catalog/collations.h"
 #include "sql/expr/collations.h"
@@ -127,6 +128,7 @@ SqlResult<TypeChecksPtr> DomainBinder::BindMemberChecks(Oid type) {
 
 SqlResult<ExprPtr> DomainBinder::BindCondition(const std::string& text, TypeRef base) {
   COT_ASSIGN(const Parsed parsed, ParseExpression(text));
+  if (binder_.session_.bind_trace != nullptr) binder_.session_.bind_trace->KeepTree(parsed);
   Binder inner(binder_.session_, text, {});
   QueryLevel level;
   // As in PostgreSQL, VALUE has the collation of the base type, and not the domain's.

@@ -44,7 +44,7 @@ SqlResult<std::vector<ExprPtr>> Binder::BindAll(Nodes nodes) {
   return out;
 }
 
-SqlResult<ExprPtr> Binder::Bind(const Node* node) {
+SqlResult<ExprPtr> Binder::BindNode(const Node* node) {
   COT_TRY(CheckStack());
   COT_TRY(Step());
   const bool takes_sets = std::exchange(takes_sets_, false);

@@ -6,7 +6,7 @@
 #include "sql/bind/hooks.h"
 #include "sql/bind/routine_binder.h"
 #include "sql/bind/session_calls.h"
-#include "sql/catalog/shown_text.h"
+#include "sql/catalog/token_places.h"
 #include "sql/types/coercion.h"
 #include "sql/types/extensions/extension.h"
 #include "sql/types/names.h"

@@ -9,6 +9,7 @@
 #include "sql/bind/routine_binder.h"
 #include "sql/bind/row_markers.h"
 #include "sql/bind/system_columns.h"
+#include "sql/bind/trace.h"
 #include "sql/catalog/building.h"
 #include "sql/catalog/index_key.h"
 #include "sql/catalog/system_tables.h"
@@ -82,6 +83,16 @@ void UseColumnsOfVersion10(const Table& relation, QueryLevel* level) {
   }
 }
 
+/// Leaves the unnamed columns of the view that was entered last only in its whole row.
+void HideLaterColumns(QueryLevel* level) {
+  Source& source = level->sources.back();
+  while (!source.columns.empty() && source.columns.back().name.empty()) {
+    if (source.current_columns.empty()) source.current_columns = source.columns;
+    source.columns.pop_back();
+    level->visible.pop_back();
+  }
+}
+
 }  // namespace
 
 bool RefersTo(const FromItem& item, Places places) {
@@ -141,7 +152,7 @@ SqlResult<FromItemPtr> Binder::BindFrom(Nodes items) {
   return all;
 }
 
-SqlResult<FromItemPtr> Binder::BindItem(const Node* node) {
+SqlResult<FromItemPtr> Binder::BindItemNode(const Node* node) {
   COT_TRY(CheckStack());
   switch (node->node_case) {
     case COT_NODE(RANGE_VAR):
@@ -251,6 +262,7 @@ SqlResult<FromItemPtr> Binder::BindTable(const PgQuery__RangeVar& name) {
     COT_ASSIGN(Query view, BindView(*table, level_->LockingOf(called)));
     COT_ASSIGN(FromItemPtr item, AddQuery(std::move(view), name.alias, name.relname, table->oid()));
     level_->sources.back().row_type = table->stored.row_type();
+    HideLaterColumns(level_);
     if (as_version_10) UseColumnsOfVersion10(*table, level_);
     COT_TRY(SecureItem(table, name, item.get()));
     return item;
@@ -313,6 +325,7 @@ SqlResult<Query> Binder::BindView(const Table& view, const LockingClauses& locki
   constexpr int kViewsMax = 32;
   if (depth_ >= kViewsMax) return Refuse("54001", "views are nested too deep");
   COT_ASSIGN(const Parsed parsed, Parse(view.stored.query()));
+  if (session_.bind_trace != nullptr) session_.bind_trace->KeepTree(parsed);
   const BindingScope scope(session_, BindingsOf(view.stored));
   if (view.is_temporary()) COT_TRY(CheckUsedColumns(view, *session_.catalog));
   // A view means what it meant when it was made, whatever stands around it.
@@ -345,12 +358,10 @@ SqlResult<Query> Binder::BindView(const Table& view, const LockingClauses& locki
   if (view.stored.schema() == kInformationSchema) return query;  // it has no stored columns
   if (view.oid() >= kFirstUserOid && !view.stored.mergeable())
     query.root = logical::Make({.kind = logical::Kind::kBarrier, .inputs = {query.root}});
-  std::size_t shown = 0;
-  for (int i = 0; i < view.stored.columns_size(); ++i) {
-    const std::string_view called = context_->names->ColumnName(view, i);
-    if (!called.empty()) query.columns[shown++].name = called;
-  }
-  // The last ones may have been added later.
+  // Those that were added after the definition that names the view get no name.
+  const auto shown = static_cast<std::size_t>(view.stored.columns_size());
+  for (std::size_t i = 0; i < shown; ++i)
+    query.columns[i].name = context_->names->ColumnName(view, static_cast<int>(i));
   query.outputs.resize(shown);
   query.columns.resize(shown);
   return query;

@@ -103,7 +103,7 @@ class FunctionRowsBinder {
     const Call& first = calls_.front();
     const bool single = calls_.size() == 1 && !range_.ordinality;
     FromItemPtr item;
-    if (single) {
+    if (single && HasPresentFields(first)) {
       COT_ASSIGN(item, Inline());
     }
     if (item == nullptr) {
@@ -254,6 +254,50 @@ class FunctionRowsBinder {
     return {};
   }
 
+  /// Null: the call returns no row type of a relation.
+  TablePtr RelationOf(const Call& call) const {
+    const Oid type = call.shape == nullptr ? 0 : call.shape->row_type();
+    return IsRowType(type) ? binder_.session_.catalog->FindRowType(type) : nullptr;
+  }
+
+  /// Whether the text sees the result's fields as they are now, and records no use of them.
+  bool HasPresentFields(const Call& call) const {
+    const TablePtr relation = RelationOf(call);
+    if (relation == nullptr) return true;
+    const CatalogNames& names = *binder_.context_->names;
+    const auto is_same = [](const CatalogNames::VisibleField& known, const Field& field) {
+      return known.position >= 0 && known.name == field.name;
+    };
+    return names.NoteFields(*relation) == nullptr &&
+           std::ranges::equal(names.OriginalFieldsOf(*relation), call.shape->fields(), is_same);
+  }
+
+  /// Gives the source the columns that the row types had when the text was stored.
+  void UseOriginalFields(Source* source) const {
+    const CatalogNames& names = *binder_.context_->names;
+    source->current_columns = std::exchange(source->columns, {});
+    std::span<const VisibleColumn> rest = source->current_columns;
+    for (const Call& call : calls_) {
+      const auto own = rest.first(call.shape == nullptr ? 1 : call.shape->fields().size());
+      rest = rest.subspan(own.size());
+      const TablePtr relation = RelationOf(call);
+      if (relation == nullptr) {
+        source->columns.insert(source->columns.end(), own.begin(), own.end());
+        continue;
+      }
+      names.NoteFields(*relation);
+      for (const CatalogNames::VisibleField& field : names.OriginalFieldsOf(*relation)) {
+        // The text does not read a dropped field, but a list of aliases counts it.
+        const ExprPtr value = field.position < 0
+                                  ? Expr::Constant(type_oid::kText, Datum())
+                                  : own[static_cast<std::size_t>(field.position)].value;
+        source->columns.push_back({.name = std::string(field.name), .value = value});
+        source->fields.push_back({.value = value, .relation = relation, .column = field.column});
+      }
+    }
+    source->columns.insert(source->columns.end(), rest.begin(), rest.end());  // ordinality
+  }
+
   SqlResult<FromItemPtr> Scan() {
     Source source{.name = calls_.front().name};
     source.places.first = binder_.ids_->size();
@@ -289,6 +333,7 @@ class FunctionRowsBinder {
       for (const VisibleColumn& column : own) rows.columns.push_back(column.value->place.slot);
     }
     if (range_.ordinality) rows.columns.push_back(rest.front().value->place.slot);
+    if (binder_.session_.scoped_names != nullptr) UseOriginalFields(&source);
     COT_TRY(binder_.Rename(&source, range_.alias));
     auto item = std::make_unique<FromItem>();
     item->rows = MakeCompute(Make(std::move(rows)), std::move(field_columns_), std::move(fields_));

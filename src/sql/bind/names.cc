@@ -80,6 +80,12 @@ SqlError AmbiguousSource(std::string_view name) {
 /// the stored definition that names it.
 std::vector<ExprPtr> WholeRowColumns(const Source& source) {
   std::vector<ExprPtr> out;
+  if (source.row_type != 0 && !source.current_columns.empty()) {
+    // Copies, because a whole row does not depend on the single fields.
+    for (const VisibleColumn& column : source.current_columns)
+      out.push_back(std::make_shared<Expr>(*column.value));
+    return out;
+  }
   const Table* const table = source.table.get();
   if (table == nullptr || source.columns.size() >= table->shape->fields().size()) {
     for (const VisibleColumn& column : source.columns) out.push_back(column.value);
@@ -255,6 +261,9 @@ SqlResult<ExprPtr> Binder::FindColumn(QueryLevel& level, SourceName table, std::
 /// Notes which columns of a table its rows are read for.
 void Binder::Use(QueryLevel& level, const Expr& column) {
   for (Source& source : level.sources) {
+    for (const FieldOrigin& field : source.fields) {
+      if (field.value.get() == &column) context_->names->NoteField(*field.relation, field.column);
+    }
     for (std::size_t i = 0; source.is_computed && i < source.columns.size(); ++i) {
       if (source.columns[i].value.get() == &column) source.used.insert(static_cast<int>(i));
     }

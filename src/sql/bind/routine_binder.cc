@@ -51,6 +51,20 @@ constexpr Function kCallWithElements = {.oid = 0,
                                         .volatility = 's',
                                         .call = CallWithElements};
 
+/// f(VARIADIC ARRAY[a, b]) as f(a, b). A dump has the first form, and a restored index must match
+/// queries with the second.
+ExprPtr WithListedElements(ExprPtr call) {
+  if (call->kind != Expr::Kind::kCall || !call->call.function->variadic) return call;
+  const ExprPtr array = call->arguments.back();
+  if (array->kind != Expr::Kind::kArray || array->joined || array->arguments.empty()) return call;
+  call->arguments.pop_back();
+  call->arguments.insert(call->arguments.end(), array->arguments.begin(), array->arguments.end());
+  call->call.arguments.pop_back();
+  call->call.arguments.resize(call->arguments.size(), ElementOf(array->type));
+  call->call.gather_last = true;
+  return call;
+}
+
 bool IsOfConstants(const Expr& e) {
   if (e.arguments.empty()) return e.kind == Expr::Kind::kConstant;
   return e.kind != Expr::Kind::kLet && !IsVolatileCall(e) &&
@@ -450,7 +464,7 @@ SqlResult<ExprPtr> RoutineBinder::CallWithArray(Written written) {
   }
   COT_ASSIGN(ExprPtr out,
              binder_.BindResolved(std::move(*call), std::move(written.values), written.location));
-  if (!takes_any) return out;
+  if (!takes_any) return WithListedElements(std::move(out));
   out->arguments.insert(out->arguments.begin(),
                         Expr::Constant(type_oid::kOid, Datum(std::int64_t{function->oid})));
   out->call.arguments.insert(out->call.arguments.begin(), type_oid::kOid);

@@ -99,7 +99,7 @@ std::optional<RoutineInliner::Body> RoutineInliner::OnlySelectOf(
     const catalog::Function& function) const {
   const bool standard = !function.standard_body().empty();
   if (IsPlpgsql(function) || HasOwnEnvironment(function) ||
-      (standard && function.statements_size() != 1) ||
+      binder_.session_.bind_trace != nullptr || (standard && function.statements_size() != 1) ||
       binder_.inlining_.size() >= kInlinedDepthMax || binder_.inlined_ >= kInlinedBodiesMax ||
       std::ranges::count(binder_.inlining_, function.oid()) > 0) {
     return std::nullopt;

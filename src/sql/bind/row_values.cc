@@ -32,6 +32,22 @@ std::string NameOfRecordField(const Expr& record, std::size_t position) {
   return record.names == nullptr ? fmt::format("f{}", position + 1) : (*record.names)[position];
 }
 
+/// A stored row constructor lists the fields that its type had then. Added ones are NULL.
+void MoveToPresentFields(const CatalogNames& names, Oid type, std::vector<ExprPtr>* values) {
+  const TablePtr relation = IsRowType(type) ? names.objects().FindRowType(type) : nullptr;
+  if (relation == nullptr) return;
+  names.NoteFields(*relation);
+  const std::vector<CatalogNames::VisibleField> original = names.OriginalFieldsOf(*relation);
+  if (original.size() != values->size()) return;
+  std::vector<ExprPtr> present(relation->shape->fields().size(),
+                               Expr::Constant(type_oid::kUnknown, Datum()));
+  for (std::size_t i = 0; i < original.size(); ++i) {
+    if (original[i].position >= 0)
+      present[static_cast<std::size_t>(original[i].position)] = (*values)[i];
+  }
+  *values = std::move(present);
+}
+
 SqlError CannotCastRow(Oid from, Oid to, std::string detail = {}) {
   return {
       .state = "42846",
@@ -46,16 +62,26 @@ RowShapePtr Binder::FieldsOf(Oid type, std::int32_t modifier) const {
   return IsComposite(type) ? context_->names->ShapeOf(type) : nullptr;
 }
 
+int Binder::FindField(const RowShape& shape, std::string_view name) const {
+  const Oid type = shape.row_type();
+  const TablePtr relation = IsRowType(type) ? session_.catalog->FindRowType(type) : nullptr;
+  if (relation == nullptr) return shape.Find(name);
+  context_->names->NoteFields(*relation);  // a later field must not hide a function of its name
+  for (const CatalogNames::VisibleField& field : context_->names->FieldsOf(*relation)) {
+    if (field.name != name) continue;
+    context_->names->NoteField(*relation, field.column);
+    return field.position;
+  }
+  return -1;
+}
+
 SqlResult<ExprPtr> Binder::SelectField(ExprPtr record, std::string_view name, int location) {
   const Oid type = TypeOf(*record);
   const ExprPtr base = WithoutRowMarker(DomainBinder(*this).ToBase(record));
   if (const TablePtr relation =
           IsRowType(base->type) ? session_.catalog->FindRowType(base->type) : nullptr) {
-    for (const CatalogNames::VisibleField& field : context_->names->FieldsOf(*relation)) {
-      if (field.name != name) continue;
-      context_->names->NoteField(*relation, field.column);
-      return FieldAt(base, *relation->shape, field.position);
-    }
+    if (const int position = FindField(*relation->shape, name); position >= 0)
+      return FieldAt(base, *relation->shape, position);
   } else if (base->kind == Expr::Kind::kRecord) {
     for (std::size_t i = 0; i < base->arguments.size(); ++i) {
       if (NameOfRecordField(*base, i) == name) return base->arguments[i];
@@ -116,7 +142,7 @@ bool RowBinder::IsStar(const Node& node) {
   return !steps.empty() && steps.back()->node_case == COT_NODE(A_STAR);
 }
 
-SqlStatus RowBinder::ExpandStar(const Node& node, std::vector<Binder::Target>* out) {
+SqlStatus RowBinder::ExpandStarNode(const Node& node, std::vector<Binder::Target>* out) {
   if (node.node_case == COT_NODE(COLUMN_REF))
     return binder_.ExpandStarOrVariable(*node.column_ref, out);
   COT_TRY(RoutineBinder(binder_).CheckStorable("(value).*"));
@@ -263,8 +289,12 @@ SqlResult<ExprPtr> RowBinder::CoerceFields(const Expr& row, const RowShape& shap
         binder_.At(CannotCastRow(row.type, to.type, std::move(detail)), row.location));
   };
   auto out = std::make_shared<Expr>(row);
+  const CatalogNames& names = *binder_.context_->names;
+  if (names.bound() != nullptr &&
+      binder_.session_.database.host.has_feature(Feature::kSqlBoundFields))
+    MoveToPresentFields(names, to.type, &out->arguments);
   for (std::size_t i = 0; i < shape.fields().size(); ++i) {
-    if (i == row.arguments.size()) return refuse("Input has too few columns.");
+    if (i == out->arguments.size()) return refuse("Input has too few columns.");
     const Field& field = shape.fields()[i];
     ExprPtr& value = out->arguments[i];
     if (!MayCoerce(value, field.type, context)) {
@@ -273,7 +303,7 @@ SqlResult<ExprPtr> RowBinder::CoerceFields(const Expr& row, const RowShape& shap
     }
     COT_ASSIGN(value, binder_.Coerce(std::move(value), field.type, field.modifier, context));
   }
-  if (row.arguments.size() > shape.fields().size()) return refuse("Input has too many columns.");
+  if (out->arguments.size() > shape.fields().size()) return refuse("Input has too many columns.");
   out->type = to.type;
   out->modifier = to.modifier;
   out->names = shape.names();

@@ -8,6 +8,7 @@
 #include "sql/bind/index_entry.h"
 #include "sql/bind/no_parameters.h"
 #include "sql/bind/text_rules.h"
+#include "sql/bind/trace.h"
 #include "sql/bind/trigger_binder.h"
 #include "sql/catalog/collations.h"
 #include "sql/catalog/definitions.h"
@@ -132,6 +133,7 @@ SqlResult<ExprPtr> Binder::DefaultOf(const Table& table, int column) {
 SqlResult<ExprPtr> Binder::BindOver(const TablePtr& table, const std::string& text, Oid type,
                                     std::int32_t modifier, bool common_types) {
   COT_ASSIGN(const Parsed parsed, ParseExpression(text));
+  if (session_.bind_trace != nullptr) session_.bind_trace->KeepTree(parsed);
   Binder inner(session_, text, {});
   inner.SetCommonTypes(common_types);
   QueryLevel level{.clause = "this expression"};

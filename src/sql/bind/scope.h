@@ -24,6 +24,13 @@ struct VisibleColumn {
   bool skipped_by_star = false;  ///< SEARCH or CYCLE has added it
 };
 
+/// A column of a function in FROM that is a field of a relation's row type.
+struct FieldOrigin {
+  ExprPtr value;
+  TablePtr relation;
+  int column;  ///< from 0
+};
+
 /// What FROM has under one name.
 struct Source {
   std::string name;
@@ -52,6 +59,10 @@ struct Source {
   bool reads_version = false;  ///< and their xmin
   std::shared_ptr<logical::Scan> written{};  ///< of the table that the statement changes
   ExprPtr xmax{};                            ///< only in the RETURNING of an INSERT
+  /// Of a view or a function in a stored definition: the columns that it has now, where `columns`
+  /// are those that the definition knows. Empty: the same.
+  std::vector<VisibleColumn> current_columns{};
+  std::vector<FieldOrigin> fields{};
 };
 
 /// What a column reference has before the column's name.

@@ -11,6 +11,7 @@
 
 #include "sql/bind/binder.h"
 #include "sql/bind/no_parameters.h"
+#include "sql/bind/trace.h"
 #include "sql/catalog/view_options.h"
 #include "sql/expr/collations.h"
 #include "sql/guard.h"
@@ -133,6 +134,7 @@ void Binder::UseColumns(const Table& relation, Privileges privilege, std::span<c
 }
 
 SqlStatus Binder::UseRoutine(const catalog::Function& function) {
+  if (session_.bind_trace != nullptr) return {};
   if (context_->names->bound() == nullptr) COT_TRY(CheckOpenSchemaCall(session_, function));
   return CheckMayExecute(session_, function);
 }
@@ -141,6 +143,7 @@ SqlResult<ExprPtr> Binder::BindPolicy(const TablePtr& table,
                                       const catalog::PolicyExpression& expression, ColumnId first) {
   COT_TRY(CheckStack());
   COT_ASSIGN(const Parsed parsed, ParseExpression(expression.text()));
+  if (session_.bind_trace != nullptr) session_.bind_trace->KeepTree(parsed);
   // A new expression has no bindings yet, which the caller's scope records, and no statement has
   // taken the ids of its table's columns.
   std::optional<BindingScope> scope;
@@ -179,7 +182,7 @@ SqlResult<ExprPtr> Binder::BindPolicy(const TablePtr& table,
 
 SqlResult<PolicyConditions> Binder::BindPolicies(const TablePtr& table, ColumnId first,
                                                  Privileges command, PolicyClause clause) {
-  if (!table->stored.row_security()) return PolicyConditions();
+  if (!table->stored.row_security() || session_.bind_trace != nullptr) return PolicyConditions();
   const ActorPtr actor =
       authority_.role == kCurrentRole ? CurrentActor(session_) : ActorOf(session_, authority_.role);
   const PolicyScope scope = PolicyScopeOf(*actor, *table);

@@ -137,6 +137,16 @@ std::string NameFor(const Node* node) {
   }
 }
 
+std::string NameOfTarget(const PgQuery__ResTarget& target, const Expr& value) {
+  std::string name = *target.name != '\0' ? target.name : NameFor(target.val);
+  // The syntax does not tell what the column of (SELECT * FROM t) is called.
+  for (const Expr* e = &value; name.empty(); e = e->arguments[0].get()) {
+    if (e->kind == Kind::kSubquery) name = e->name;
+    if (e->kind != Kind::kCast) break;
+  }
+  return name;
+}
+
 SqlResult<Query> Binder::BindStatement(const Node* statement, QueryLevel* outer) {
   COT_TRY(CheckQueryFields(*statement, [this] { return Step(); }));
   SqlResult<Query> out;
@@ -287,12 +297,7 @@ SqlResult<std::vector<Binder::Target>> Binder::BindTargets(Nodes list) {
 SqlResult<Binder::Target> Binder::BindTarget(const PgQuery__ResTarget& target) {
   COT_ASSIGN(ExprPtr value, Bind(target.val));
   RowBinder(*this).NoteFields(*value);
-  std::string name = *target.name != '\0' ? target.name : NameFor(target.val);
-  // The syntax does not tell what the column of (SELECT * FROM t) is called.
-  for (const Expr* e = value.get(); name.empty(); e = e->arguments[0].get()) {
-    if (e->kind == Kind::kSubquery) name = e->name;
-    if (e->kind != Kind::kCast) break;
-  }
+  std::string name = NameOfTarget(target, *value);
   return Target{.name = std::move(name), .value = std::move(value)};
 }
 

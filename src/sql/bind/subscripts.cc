@@ -172,7 +172,7 @@ SqlStatus SubscriptBinder::AddField(const Node& step, int location, Path* path) 
         "42804", fmt::format("{} its type {} is not a composite type", what, FormatType(type, -1)),
         location);
   }
-  const int position = shape->Find(name);
+  const int position = binder_.FindField(*shape, name);
   if (position < 0) {
     return binder_.Refuse(
         "42703",
@@ -286,7 +286,7 @@ Oid Binder::TypeOfPart(Oid type, Nodes indirection) const {
       continue;
     }
     const RowShapePtr shape = FieldsOf(type, -1);
-    const int position = shape == nullptr ? -1 : shape->Find(WordOf(indirection.front()));
+    const int position = shape == nullptr ? -1 : FindField(*shape, WordOf(indirection.front()));
     if (position < 0) return type_oid::kText;
     type = shape->fields()[static_cast<std::size_t>(position)].type;
     indirection = indirection.subspan(1);

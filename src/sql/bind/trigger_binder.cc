@@ -51,6 +51,16 @@ SqlResult<TriggerBinder::When> TriggerBinder::BindWhen(Binder& binder, const Tab
               .new_columns = std::move(level.sources[1].used)};
 }
 
+catalog::Bindings TriggerBinder::ConditionBindings(const Table& table,
+                                                   const catalog::Trigger& trigger) {
+  catalog::Bindings out = trigger.bindings();
+  // The copy on a partition lists the columns of its parent, which may be in another order.
+  for (catalog::Bindings::Name& name : *out.mutable_names()) {
+    if (trigger.parent() != 0 && name.oid() == table.oid()) name.clear_columns();
+  }
+  return out;
+}
+
 SqlResult<TableRules::Trigger> TriggerBinder::Bind(SessionState& session, const TablePtr& table,
                                                    const catalog::Trigger& trigger) {
   TableRules::Trigger out{.stored = &trigger};
@@ -63,12 +73,7 @@ SqlResult<TableRules::Trigger> TriggerBinder::Bind(SessionState& session, const 
   }
   if (trigger.condition().empty()) return out;
   COT_ASSIGN(const Parsed parsed, ParseExpression(trigger.condition()));
-  // Its columns have their present names, since RENAME COLUMN rewrites the text.
-  catalog::Bindings bindings = trigger.bindings();
-  auto& names = *bindings.mutable_names();
-  names.erase(std::remove_if(names.begin(), names.end(),
-                             [](const auto& name) { return name.kind() == "a"; }),
-              names.end());
+  const catalog::Bindings bindings = ConditionBindings(*table, trigger);
   const BindingScope scope(session, &bindings);
   Binder binder(session, trigger.condition(), {});
   COT_ASSIGN(When when, BindWhen(binder, table, parsed.statement));

@@ -18,6 +18,7 @@ class TriggerBinder {
   /// Errors: 0A000, it has a subquery; those of the expression. Requires: `binder` is new.
   static SqlResult<When> BindWhen(Binder& binder, const TablePtr& table, const Node* condition);
 
+  static catalog::Bindings ConditionBindings(const Table& table, const catalog::Trigger& trigger);
   /// A stored trigger of the table, which outlives the result.
   static SqlResult<TableRules::Trigger> Bind(SessionState& session, const TablePtr& table,
                                              const catalog::Trigger& trigger);

@@ -56,6 +56,7 @@ class RowBinder {
   SqlResult<ExprPtr> CoerceRow(ExprPtr value, TypeRef to, CastContext context);
 
  private:
+  SqlStatus ExpandStarNode(const Node& node, std::vector<Binder::Target>* out);
   /// The whole row of a source as it is above the outer joins around that.
   ExprPtr NullIfNotFound(const Source& source, ExprPtr row);
   bool IsDescendant(Oid row_type, Oid ancestor) const;

@@ -37,16 +37,18 @@ std::vector<std::string> QualifiedName(std::string_view schema, std::string_view
 std::shared_ptr<CatalogNames> CatalogNames::Recording(CatalogPtr catalog, std::vector<Oid> path,
                                                       catalog::Bindings* out) {
   auto names = std::make_shared<CatalogNames>(std::move(catalog), std::move(path));
-  names->recorded_ = out;
+  names->recorded_ = names->recorded_fields_ = out;
   return names;
 }
 
 // Built-in objects are not recorded: their columns differ between releases.
 std::shared_ptr<CatalogNames> CatalogNames::Replaying(CatalogPtr catalog,
-                                                      const catalog::Bindings& bound) {
+                                                      const catalog::Bindings& bound,
+                                                      catalog::Bindings* fields) {
   auto names = std::make_shared<CatalogNames>(std::move(catalog),
                                               std::vector<Oid>{kPgCatalog, kInformationSchema});
   names->bound_ = &bound;
+  names->recorded_fields_ = fields;
   return names;
 }
 
@@ -111,28 +113,53 @@ std::string_view CatalogNames::ColumnName(const Table& table, int column) const 
 }
 
 std::vector<CatalogNames::VisibleField> CatalogNames::FieldsOf(const Table& relation) const {
+  std::vector<VisibleField> out = OriginalFieldsOf(relation);
+  std::erase_if(out, [](const VisibleField& field) { return field.position < 0; });
+  return out;
+}
+
+std::vector<CatalogNames::VisibleField> CatalogNames::OriginalFieldsOf(
+    const Table& relation) const {
   const BoundName* const then =
       bound_ == nullptr ? nullptr : FindBoundColumns(*bound_, "a", relation);
   std::vector<VisibleField> out;
   out.reserve(relation.shape->fields().size());
+  int position = 0;
   for (int i = 0; i < relation.stored.columns_size(); ++i) {
     const catalog::Column& column = relation.stored.columns(i);
     if (then != nullptr && i >= then->columns_size()) break;
-    if (column.dropped()) continue;
+    if (column.dropped() && (then == nullptr || then->columns(i).empty())) continue;
     out.push_back({.name = then != nullptr ? then->columns(i) : column.name(),
-                   .position = static_cast<int>(out.size()),
+                   .position = column.dropped() ? -1 : position++,
                    .column = i});
   }
   return out;
 }
 
-void CatalogNames::NoteField(const Table& relation, int column) const {
-  BoundName* const name = recorded_ == nullptr ? nullptr : Record("a", {}, relation.oid());
-  if (name == nullptr) return;
+BoundName* CatalogNames::NoteFields(const Table& relation) const {
+  if (recorded_fields_ == nullptr || relation.oid() < kFirstExtensionMember) return nullptr;
+  auto& all = *recorded_fields_->mutable_names();
+  const auto known = std::ranges::find_if(
+      all, [&](const BoundName& one) { return one.oid() == relation.oid() && one.kind() == "a"; });
+  BoundName* const name = known != all.end() ? &*known : all.Add();
+  name->set_kind("a");
+  name->set_oid(relation.oid());
   if (name->columns().empty()) {
     for (const catalog::Column& one : relation.stored.columns())
       name->add_columns(one.dropped() ? "" : one.name());
   }
+  return name;
+}
+
+std::string CatalogNames::CurrentIndexName(const std::string& written) const {
+  if (bound_ == nullptr) return written;
+  const catalog::Index* const index = catalog_->FindIndex(BoundTo("i", {written})).index;
+  return index != nullptr ? index->name() : written;
+}
+
+void CatalogNames::NoteField(const Table& relation, int column) const {
+  BoundName* const name = NoteFields(relation);
+  if (name == nullptr) return;
   const auto number = static_cast<std::uint32_t>(column) + 1;
   if (std::ranges::count(name->used(), number) == 0) name->add_used(number);
 }
@@ -161,15 +188,18 @@ void CatalogNames::NoteFunction(const std::vector<std::string>& name, Oid functi
 }
 
 SqlResult<Oid> CatalogNames::Find(Oid reg_type, std::string_view text) const {
-  constexpr Oid kOfConfigurations = 3734, kOfDictionaries = 3769;
-  const bool binds = reg_type == type_oid::kRegclass || reg_type == type_oid::kRegtype ||
-                     reg_type == kOfConfigurations || reg_type == kOfDictionaries;
+  // Roles are not in the catalog, and a renamed label of an enum is replaced in the text.
+  const bool binds = reg_type != type_oid::kRegrole && !IsEnum(reg_type);
   const auto is_it = [&](const catalog::Bindings::Literal& literal) {
     return literal.type() == reg_type && literal.text() == text;
   };
   if (binds && bound_ != nullptr) {
     const auto literal = std::ranges::find_if(bound_->literals(), is_it);
-    if (literal != bound_->literals().end()) return literal->oid();
+    // Such a literal does not keep a schema from being dropped and created again.
+    if (literal != bound_->literals().end() &&
+        (reg_type != type_oid::kRegnamespace || !catalog_->SchemaName(literal->oid()).empty())) {
+      return literal->oid();
+    }
   }
   SqlResult<Oid> oid = LookUp(reg_type, text);
   if (binds && recorded_ != nullptr && oid && *oid >= kFirstExtensionMember &&

@@ -92,8 +92,14 @@ bool IsInfixCall(const Node& node) {
 /// A call stands alone, as PostgreSQL shows it; other expressions have parentheses around them.
 std::string InParentheses(const std::string& expression) {
   const SqlResult<Parsed> parsed = ParseExpression(expression);
-  const bool call = parsed && parsed->statement->node_case == COT_NODE(FUNC_CALL);
-  return call && !IsInfixCall(*parsed->statement) ? expression : "(" + expression + ")";
+  const auto kind = parsed ? parsed->statement->node_case : COT_NODE(A_CONST);
+  const bool is_call =
+      kind == COT_NODE(FUNC_CALL)
+          ? !IsInfixCall(*parsed->statement) || expression.starts_with('(')
+          : kind == COT_NODE(COALESCE_EXPR) || kind == COT_NODE(MIN_MAX_EXPR) ||
+                (kind == COT_NODE(A_EXPR) &&
+                 parsed->statement->a_expr->kind == PG_QUERY__A__EXPR__KIND__AEXPR_NULLIF);
+  return is_call ? expression : "(" + expression + ")";
 }
 
 std::string ExclusionText(const CatalogNames& names, const Table& table,
@@ -110,24 +116,10 @@ std::string ExclusionText(const CatalogNames& names, const Table& table,
   }
   const std::string out = fmt::format("EXCLUDE USING {} ({}){}{}", IndexMethodName(index), parts,
                                       IncludedBy(table, index), StorageOptionsText(index));
-  return index.predicate().empty()
-             ? out
-             : fmt::format("{} WHERE ({})", out, AsOperand(index.predicate()));
+  return index.predicate().empty() ? out : fmt::format("{} WHERE ({})", out, index.predicate());
 }
 
 }  // namespace
-
-std::string AsOperand(const std::string& expression) {
-  const SqlResult<Parsed> parsed = ParseExpression(expression);
-  if (!parsed) return expression;
-  const Node& node = *parsed->statement;
-  const bool operation =
-      (node.node_case == COT_NODE(A_EXPR) &&
-       node.a_expr->kind != PG_QUERY__A__EXPR__KIND__AEXPR_NULLIF) ||
-      node.node_case == COT_NODE(BOOL_EXPR) || node.node_case == COT_NODE(NULL_TEST) ||
-      node.node_case == COT_NODE(BOOLEAN_TEST) || node.node_case == COT_NODE(COLLATE_CLAUSE);
-  return operation || IsInfixCall(node) ? "(" + expression + ")" : expression;
-}
 
 std::string PartOf(const Table& table, const catalog::IndexPart& part) {
   return part.column() == 0
@@ -150,15 +142,15 @@ std::string_view IndexMethodName(const catalog::Index& index) { return AccessMet
 std::string DefinitionOf(const CatalogNames& names, const Table& table, const catalog::Index& index,
                          bool pretty) {
   const std::string schema = Quoted(names.objects().SchemaName(table.stored.schema())) + ".";
-  std::string out =
-      fmt::format("CREATE {}INDEX {} ON {}{}{} USING {} ({}){}",
-                  IsDeclaredUnique(index) ? "UNIQUE " : "", Quoted(index.name()),
-                  table.is_partitioned() ? "ONLY " : "", pretty ? "" : schema, Quoted(table.name()),
-                  IndexMethodName(index), PartsOf(names, table, index), IncludedBy(table, index));
+  std::string out = fmt::format(
+      "CREATE {}INDEX {} ON {}{}{} USING {} ({}){}", IsDeclaredUnique(index) ? "UNIQUE " : "",
+      Quoted(index.name()), table.is_partitioned() ? "ONLY " : "",
+      pretty && names.IsVisible(table.oid()) ? "" : schema, Quoted(table.name()),
+      IndexMethodName(index), PartsOf(names, table, index), IncludedBy(table, index));
   if (index.nulls_not_distinct()) out += " NULLS NOT DISTINCT";
   out += StorageOptionsText(index);
   const std::string predicate = PredicateOf(index);
-  if (!predicate.empty()) out += fmt::format(" WHERE ({})", predicate);
+  if (!predicate.empty()) out += " WHERE " + predicate;
   return out;
 }
 
@@ -178,9 +170,8 @@ std::string ConstraintOf(const CatalogNames& names, const Table& table,
   return out;
 }
 
-std::string ConstraintOf(const catalog::Check& check, bool pretty) {
-  std::string out = pretty ? fmt::format("CHECK ({})", check.expression())
-                           : fmt::format("CHECK (({}))", check.expression());
+std::string ConstraintOf(const catalog::Check& check, std::string_view shown) {
+  std::string out = fmt::format("CHECK ({})", shown);
   if (check.no_inherit()) out += " NO INHERIT";
   return check.not_valid() ? out + " NOT VALID" : out;
 }
@@ -221,6 +212,12 @@ bool IsSerial(const Catalog& catalog, const catalog::Column& column) {
   if (column.sequence() == 0 || column.has_bindings()) return false;
   const TablePtr sequence = catalog.Find(column.sequence());
   return sequence != nullptr && column.default_text() == NextOf(catalog, sequence->stored);
+}
+
+bool HasListedDefault(const Table& table, const catalog::Column& column) {
+  if (column.default_text() != "NULL") return !column.default_text().empty();
+  return table.kind() == 'v' || column.generated() || column.modifier() >= 0 ||
+         IsDomain(column.type());
 }
 
 bool IsAltered(const TableChanged& change) {

@@ -29,17 +29,18 @@ std::string_view IndexMethodName(const catalog::Index& index);
 /// "PRIMARY KEY (a, b)".
 std::string ConstraintOf(const CatalogNames& names, const Table& table,
                          const catalog::Index& index);
-std::string ConstraintOf(const catalog::Check& check, bool pretty = false);
+/// `shown`: its expression, as print/definitions.h gives it.
+std::string ConstraintOf(const catalog::Check& check, std::string_view shown);
 std::string ConstraintOf(const Catalog& catalog, const Table& table, const catalog::ForeignKey& key,
                          const CatalogNames& names);
 /// The unique index that a foreign key rests on; 0: there is none.
 Oid ReferencedIndexOf(const Catalog& catalog, const catalog::ForeignKey& key);
-/// The expression in parentheses if it is written with an operator, so that it can follow DEFAULT.
-std::string AsOperand(const std::string& expression);
 /// "nextval('s'::regclass)": what a column has by default whose values are a sequence's.
 std::string NextOf(const Catalog& catalog, const catalog::Relation& sequence);
 /// Whether a column has that of the sequence that is its own.
 bool IsSerial(const Catalog& catalog, const catalog::Column& column);
+/// Whether pg_attrdef lists a default. PostgreSQL stores none for a NULL that needs no cast.
+bool HasListedDefault(const Table& table, const catalog::Column& column);
 /// Whether a relation is dropped, or changed in more than its owner and privileges.
 bool IsAltered(const TableChanged& change);
 /// The sequences that go with a table, or with one of its columns, from 1.

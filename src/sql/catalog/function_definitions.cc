@@ -4,10 +4,7 @@
 
 #include <vector>
 
-#include "sql/catalog/inferred_bindings.h"
 #include "sql/catalog/routines.h"
-#include "sql/catalog/shown_text.h"
-#include "sql/parse/parser.h"
 #include "sql/types/names.h"
 #include "sql/types/texts.h"
 
@@ -66,26 +63,8 @@ std::string SettingValueText(const catalog::Function::Setting& setting) {
 
 }  // namespace
 
-std::string ParameterDefaultText(const catalog::Function& function, const catalog::Argument& input,
-                                 const Catalog& catalog, const CatalogNames& names) {
-  const std::string& text = input.default_text();
-  std::string shown =
-      ShownText(text,
-                input.has_bindings() ? input.bindings()
-                                     : InferBindings(text, function.schema(), catalog, names),
-                catalog, names);
-  // PostgreSQL shows the type that a literal was given, and schema tools compare these texts.
-  const SqlResult<Parsed> parsed = ParseExpression(text);
-  const bool literal = parsed && parsed->statement->node_case == COT_NODE(A_CONST) &&
-                       (parsed->statement->a_const->isnull ||
-                        parsed->statement->a_const->val_case == PG_QUERY__A__CONST__VAL_SVAL);
-  if (!literal || CategoryOf(input.type()) == 'P' || IsDomain(input.type())) return shown;
-  return fmt::format("{}::{}", shown,
-                     input.type() == type_oid::kBpchar ? "bpchar" : names.TypeName(input.type()));
-}
-
 std::string FunctionArgumentsText(const catalog::Function& function, bool with_defaults,
-                                  const Catalog& catalog, const CatalogNames& names) {
+                                  const CatalogNames& names) {
   std::vector<std::string> all;
   int inputs = 0;
   for (const catalog::Argument& parameter : ParametersOf(function)) {
@@ -95,8 +74,7 @@ std::string FunctionArgumentsText(const catalog::Function& function, bool with_d
     text += NameAndType(parameter, names);
     if (!IsInput(parameter)) continue;
     const catalog::Argument& input = function.arguments(inputs++);
-    if (with_defaults && !input.default_text().empty())
-      text += " DEFAULT " + ParameterDefaultText(function, input, catalog, names);
+    if (with_defaults && !input.default_text().empty()) text += " DEFAULT " + input.default_text();
   }
   return fmt::format("{}", fmt::join(all, ", "));
 }
@@ -110,13 +88,11 @@ std::string FunctionResultText(const catalog::Function& function, const CatalogN
   return (function.set() ? "SETOF " : "") + names.TypeName(function.result());
 }
 
-std::string StandardBodyText(const catalog::Function& function, const Catalog& catalog,
-                             const CatalogNames& names) {
+std::string StandardBodyText(const catalog::Function& function) {
   std::string out = "BEGIN ATOMIC\n";
   for (const catalog::Function::Statement& statement : function.statements()) {
-    const std::string text = ShownText(statement.text(), statement.bindings(), catalog, names);
-    if (function.standard_body() == "r") return "RETURN" + text.substr(text.find(' '));
-    out += fmt::format(" {};\n", text);
+    if (function.standard_body() == "r") return "RETURN " + statement.text();
+    out += statement.text() + ";\n";
   }
   return out + "END";
 }
@@ -127,14 +103,13 @@ std::string FunctionDefinitionText(const catalog::Function& function, const Cata
   std::string out =
       fmt::format("CREATE OR REPLACE {} {}.{}({})\n", procedure ? "PROCEDURE" : "FUNCTION",
                   Quoted(catalog.SchemaName(function.schema())), Quoted(function.name()),
-                  FunctionArgumentsText(function, /*with_defaults=*/true, catalog, names));
+                  FunctionArgumentsText(function, /*with_defaults=*/true, names));
   if (!procedure) out += fmt::format(" RETURNS {}\n", FunctionResultText(function, names));
   out += fmt::format(" LANGUAGE {}\n", IsPlpgsql(function) ? "plpgsql" : "sql");
   out += RoutineOptionsText(function);
   for (const catalog::Function::Setting& setting : function.settings())
     out += fmt::format(" SET {} TO {}\n", Quoted(setting.name()), SettingValueText(setting));
-  if (!function.standard_body().empty())
-    return out + StandardBodyText(function, catalog, names) + '\n';
+  if (!function.standard_body().empty()) return out + StandardBodyText(function) + '\n';
   std::string tag = procedure ? "$procedure" : "$function";
   while (function.body().contains(tag)) tag += 'x';
   return out + fmt::format("AS {0}${1}{0}$\n", tag, function.body());

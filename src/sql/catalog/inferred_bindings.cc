@@ -5,6 +5,8 @@
 #include <utility>
 #include <vector>
 
+#include "sql/catalog/resolver.h"
+#include "sql/catalog/routines.h"
 #include "sql/parse/fields.h"
 #include "sql/parse/parser.h"
 #include "sql/types/names.h"
@@ -132,6 +134,47 @@ catalog::Bindings InferBindings(const std::string& expression, Oid schema, const
   const SqlResult<Parsed> parsed = ParseExpression(expression);
   if (!parsed) return {};
   return BindingInference(schema, catalog, names).Of(*parsed->statement, 0);
+}
+
+void AddPossibleOverloads(const Node* root, Oid schema, const CatalogNames& names,
+                          catalog::Bindings* out) {
+  if (root == nullptr) return;
+  // BETWEEN, CASE and their like use these without naming them.
+  std::set<DottedName> written = {{"="}, {"<="}, {">="}};
+  for (const ProtobufCMessage* const node : NodesBelow(*root)) {
+    if (node->descriptor == &pg_query__func_call__descriptor)
+      written.insert(
+          DottedNameOf(COT_NODES(reinterpret_cast<const PgQuery__FuncCall*>(node), funcname)));
+    if (node->descriptor == &pg_query__a__expr__descriptor)
+      written.insert(DottedNameOf(COT_NODES(reinterpret_cast<const PgQuery__AExpr*>(node), name)));
+  }
+  for (const DottedName& words : written) {
+    for (const FunctionPtr& one : names.objects().FunctionsNamed(words.back())) {
+      const auto hides_it = [&](const Function& built_in) {
+        return words.size() == 1 && built_in.since <= kSinceBase &&
+               std::ranges::equal(built_in.arguments, one->arguments(), {}, {},
+                                  &catalog::Argument::type);
+      };
+      const auto has_its_types = [&](const catalog::Bindings::Name& name) {
+        const FunctionPtr other = names.objects().FindFunction(name.oid());
+        return other != nullptr && std::ranges::equal(name.words(), words) &&
+               std::ranges::equal(other->arguments(), one->arguments(), {},
+                                  &catalog::Argument::type, &catalog::Argument::type);
+      };
+      const bool is_near =
+          words.size() == 1 && (one->schema() == schema || one->schema() == kPublic);
+      if ((!is_near && !names.MayMean(words, *one)) ||
+          (!IsRoutine(*one) && one->extension() == 0) ||
+          std::ranges::any_of(FunctionsNamed(words.back()), hides_it) ||
+          std::ranges::any_of(out->names(), has_its_types)) {
+        continue;
+      }
+      catalog::Bindings::Name& name = *out->add_names();
+      name.set_kind("f");
+      name.set_oid(one->oid());
+      name.mutable_words()->Add(words.begin(), words.end());
+    }
+  }
 }
 
 catalog::Bindings QueryBindings(const Table& view, const Catalog& catalog,

@@ -3,6 +3,7 @@
 #include <string>
 
 #include "sql/catalog/names.h"
+#include "sql/parse/tree.h"
 
 namespace coterie::sql {
 
@@ -11,6 +12,11 @@ namespace coterie::sql {
 /// `schema` or of public, because pg_dump reads definitions with an empty search_path.
 catalog::Bindings InferBindings(const std::string& expression, Oid schema, const Catalog& catalog,
                                 const CatalogNames& names);
+
+/// Adds each function and operator along the path, or in `schema` or public, that the text below
+/// `root` may mean, so that the binder can replay inferred bindings. `root` may be null.
+void AddPossibleOverloads(const Node* root, Oid schema, const CatalogNames& names,
+                          catalog::Bindings* out);
 
 /// Those of a view's or a materialized view's query, whether stored or inferred.
 catalog::Bindings QueryBindings(const Table& view, const Catalog& catalog,

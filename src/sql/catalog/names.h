@@ -44,8 +44,9 @@ class CatalogNames final : public ObjectNames {
   static std::shared_ptr<CatalogNames> Recording(CatalogPtr catalog, std::vector<Oid> path,
                                                  catalog::Bindings* out);
   /// In which names mean what they did when `bound` was recorded. It outlives this.
-  static std::shared_ptr<CatalogNames> Replaying(CatalogPtr catalog,
-                                                 const catalog::Bindings& bound);
+  /// `fields`, if not null, gets the fields that the text uses.
+  static std::shared_ptr<CatalogNames> Replaying(CatalogPtr catalog, const catalog::Bindings& bound,
+                                                 catalog::Bindings* fields = nullptr);
   /// For regrole. It outlives this; null: only `postgres` is known.
   const RoleNames* roles = nullptr;
   NameRules rules;
@@ -103,6 +104,12 @@ class CatalogNames final : public ObjectNames {
     int column;    ///< of the relation, from 0
   };
   std::vector<VisibleField> FieldsOf(const Table& relation) const;
+  /// The same with those that were dropped since, whose position is -1.
+  std::vector<VisibleField> OriginalFieldsOf(const Table& relation) const;
+  /// The text relies on which fields the relation's row type has. Null: it does not record.
+  catalog::Bindings::Name* NoteFields(const Table& relation) const;
+  /// The present name of the index or constraint that the text calls so.
+  std::string CurrentIndexName(const std::string& written) const;
   /// The text selects a field, by its column, from a value of the relation's row type.
   void NoteField(const Table& relation, int column) const;
   /// Whether a call by that name may be of the function, given fitting arguments.
@@ -131,6 +138,7 @@ class CatalogNames final : public ObjectNames {
   const std::vector<Oid> path_;
   const catalog::Bindings* bound_ = nullptr;
   catalog::Bindings* recorded_ = nullptr;
+  catalog::Bindings* recorded_fields_ = nullptr;
 };
 
 }  // namespace coterie::sql

@@ -11,7 +11,6 @@
 #include "sql/catalog/definitions.h"
 #include "sql/catalog/inheritance.h"
 #include "sql/catalog/partition_map.h"
-#include "sql/catalog/shown_text.h"
 #include "sql/types/names.h"
 #include "sql/types/texts.h"
 
@@ -21,14 +20,12 @@ namespace {
 
 using BoundValues = google::protobuf::RepeatedPtrField<catalog::PartitionBound::Value>;
 
-std::vector<std::string> KeyPartTexts(const Catalog& catalog, const Table& table,
-                                      const CatalogNames& names) {
-  const catalog::PartitionKey& key = table.stored.partition_key();
+std::vector<std::string> KeyPartTexts(const Table& table, const catalog::PartitionKey& shown,
+                                      const CatalogNames& names, bool as_operands) {
   std::vector<std::string> out;
-  for (catalog::IndexPart part : key.parts()) {
-    if (part.column() == 0)
-      part.set_expression(ShownText(part.expression(), key.bindings(), catalog, names));
-    out.push_back(PartOf(table, part) + PartCollateClause(names, table, part));
+  for (const catalog::IndexPart& part : shown.parts()) {
+    out.push_back((as_operands && part.column() == 0 ? part.expression() : PartOf(table, part)) +
+                  PartCollateClause(names, table, part));
   }
   return out;
 }
@@ -52,12 +49,12 @@ std::string BoundLiteral(Oid type, const catalog::PartitionBound::Value& stored,
 /// The conditions of the partitions of one table.
 class BoundConditions {
  public:
-  BoundConditions(const Catalog& catalog, const Table& parent, const CatalogNames& names,
-                  const TextStyle& style)
+  BoundConditions(const Catalog& catalog, const Table& parent, const catalog::PartitionKey& shown,
+                  const CatalogNames& names, const TextStyle& style)
       : catalog_(catalog),
         parent_(parent),
         key_(parent.stored.partition_key()),
-        parts_(KeyPartTexts(catalog, parent, names)),
+        parts_(KeyPartTexts(parent, shown, names, /*as_operands=*/true)),
         names_(names),
         style_(style) {}
 
@@ -170,14 +167,14 @@ class BoundConditions {
 
 }  // namespace
 
-std::string PartitionKeyText(const Catalog& catalog, const Table& table,
+std::string PartitionKeyText(const Table& table, const catalog::PartitionKey& shown,
                              const CatalogNames& names) {
   const PartitionStrategy strategy = StrategyOf(table.stored.partition_key());
   return fmt::format("{} ({})",
                      strategy == PartitionStrategy::kHash   ? "HASH"
                      : strategy == PartitionStrategy::kList ? "LIST"
                                                             : "RANGE",
-                     fmt::join(KeyPartTexts(catalog, table, names), ", "));
+                     fmt::join(KeyPartTexts(table, shown, names, /*as_operands=*/false), ", "));
 }
 
 std::string PartitionBoundText(const Catalog& catalog, const Table& partition,
@@ -201,13 +198,15 @@ std::string PartitionBoundText(const Catalog& catalog, const Table& partition,
   return fmt::format("FOR VALUES FROM {} TO {}", listed(bound.lower()), listed(bound.upper()));
 }
 
-std::string PartitionConstraintText(const Catalog& catalog, const Table& partition,
-                                    const CatalogNames& names, const TextStyle& style) {
+std::string PartitionConstraintText(
+    const Catalog& catalog, const Table& partition, const CatalogNames& names,
+    const TextStyle& style, const std::function<catalog::PartitionKey(const Table&)>& show_key) {
   std::vector<std::string> all;
   const Table* child = &partition;
   for (const TablePtr& parent : PartitionAncestors(catalog, partition)) {
     const std::vector<std::string> own =
-        BoundConditions(catalog, *parent, names, style).Of(child->stored.partition_bound());
+        BoundConditions(catalog, *parent, show_key(*parent), names, style)
+            .Of(child->stored.partition_bound());
     all.insert(all.begin(), own.begin(), own.end());
     child = parent.get();
   }

@@ -87,13 +87,6 @@ catalog::SearchConfiguration MappingsOf(const Catalog& catalog, Oid configuratio
   return out;
 }
 
-bool TakesSearchObjectFirst(std::string_view before, std::string_view after) {
-  constexpr std::string_view kCalls[] = {"to_tsvector(", "to_tsquery(", "ts_headline(",
-                                         "ts_lexize(",   "ts_debug(",   "unaccent("};
-  return after.starts_with(',') &&
-         std::ranges::any_of(kCalls, [&](std::string_view call) { return before.ends_with(call); });
-}
-
 std::shared_ptr<const SearchDictionary> CatalogNames::SearchDictionaryOf(Oid oid) const {
   const ObjectPtr entry = catalog_->FindObject(oid);
   if (entry == nullptr || !entry->has_dictionary()) return nullptr;

@@ -38,8 +38,4 @@ SqlResult<SearchDictionary> DictionaryOfEntry(const catalog::Object& entry);
 /// The mappings of a built-in or a user's configuration, in the order of the token types.
 catalog::SearchConfiguration MappingsOf(const Catalog& catalog, Oid configuration);
 
-/// Whether a literal between these parts of a stored text is the configuration or the dictionary of
-/// a function call.
-bool TakesSearchObjectFirst(std::string_view before, std::string_view after);
-
 }  // namespace coterie::sql

@@ -34,6 +34,13 @@ bool HasWholeRow(const Expr& e) {
 
 namespace {
 
+/// Earlier versions cannot restore a single table whose definitions have such a literal bound.
+bool IsLiteralOfVersion12(const catalog::Bindings::Literal& literal) {
+  using namespace type_oid;
+  constexpr Oid kEarlier[] = {kRegclass, kRegtype, kRegconfig, kRegdictionary};
+  return std::ranges::count(kEarlier, literal.type()) == 0;
+}
+
 SqlStatus CheckIndexEntry(const Definer& definer, const Table& table,
                           const TableRules::Entry& entry) {
   for (const ExprPtr& part : entry.parts) {
@@ -87,8 +94,13 @@ SqlResult<std::optional<catalog::Bindings>> Definer::Record(
   if (owner.schema() != kTemporary && (std::ranges::any_of(out.names(), is_temporary) ||
                                        std::ranges::any_of(out.literals(), is_temporary))) {
     return Refuse("0A000", owner.kind() == "v"
-                               ? "a view of a temporary relation must be created with TEMP"
+                               ? "a view that names a temporary object must be created with TEMP"
                                : "a permanent table cannot depend on a temporary relation");
+  }
+  if (!session_.database.host.has_feature(Feature::kSqlBoundFields)) {
+    auto& literals = *out.mutable_literals();
+    literals.erase(std::remove_if(literals.begin(), literals.end(), IsLiteralOfVersion12),
+                   literals.end());
   }
   // A node of version 9 would change the text and keep these.
   if (!session_.database.host.knows_bindings()) return std::nullopt;

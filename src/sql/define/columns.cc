@@ -6,6 +6,7 @@
 #include "sql/catalog/definitions.h"
 #include "sql/define/clauses.h"
 #include "sql/define/definer.h"
+#include "sql/define/rename.h"
 #include "sql/define/tables/table_commands.h"
 #include "sql/define/type_definer.h"
 #include "sql/parse/columns.h"
@@ -133,6 +134,7 @@ SqlStatus Definer::AddColumn(const PgQuery__ColumnDef& definition, Relation* tab
   }
   COT_ASSIGN(catalog::Column column, ReadColumn(definition));
   COT_TRY(CheckColumnOf(*table, name, column.type()));
+  KeepWholeRows(name, name, table);
   *table->add_columns() = std::move(column);
   return DefineColumn(definition, table->columns_size() - 1, table, todo);
 }

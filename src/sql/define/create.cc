@@ -17,6 +17,7 @@
 #include "sql/plan/planner.h"
 #include "sql/run/inserter.h"
 #include "sql/run/open_plan.h"
+#include "sql/state/binding_scope.h"
 #include "sql/state/object_rights.h"
 #include "sql/state/rights.h"
 #include "sql/types/type.h"
@@ -221,6 +222,16 @@ SqlStatus CheckViewClauses(const PgQuery__ViewStmt& s) {
   return CheckStorageOptions(COT_NODES(&s, options), 'v');
 }
 
+bool ReadsTemporaryRelation(const Node* query, SessionState& session) {
+  if (session.temporary.empty()) return false;
+  catalog::Bindings bound;
+  const BindingScope scope = BindingScope::Recording(session, &bound);
+  return Binder(session, {}, {}).BindStatement(query) &&
+         std::ranges::any_of(bound.names(), [](const catalog::Bindings::Name& name) {
+           return name.kind() == "r" && name.oid() >= kFirstTemporaryOid;
+         });
+}
+
 SqlStatus CheckSchemaElement(const Node& element, std::string_view schema) {
   const PgQuery__RangeVar* name = nullptr;
   if (element.node_case == COT_NODE(CREATE_SEQ_STMT)) name = element.create_seq_stmt->sequence;
@@ -274,7 +285,13 @@ Task<SqlStatus> Definer::CreateView(const PgQuery__ViewStmt* s) {
   tag_ = "CREATE VIEW";
   COT_CO_TRY(CheckViewClauses(*s));
   COT_CO_ASSIGN(const Query query, NewBinder().BindStatement(s->query));
-  COT_CO_ASSIGN(const Oid schema, SchemaFor(*s->view));
+  PgQuery__RangeVar name = *s->view;
+  std::string temporary = "t";
+  if (!IsTemporary(name) && ReadsTemporaryRelation(s->query, session_)) {
+    name.relpersistence = temporary.data();
+    Notice(fmt::format("view \"{}\" will be a temporary view", name.relname));
+  }
+  COT_CO_ASSIGN(const Oid schema, SchemaFor(name));
   const TablePtr old = catalog_->Find(schema, s->view->relname);
   Relation view;
   if (old != nullptr && s->replace) {
@@ -283,7 +300,7 @@ Task<SqlStatus> Definer::CreateView(const PgQuery__ViewStmt* s) {
     view = old->stored;
     view.clear_columns();
   } else {
-    COT_CO_ASSIGN(view, NewRelation(*s->view, "v"));
+    COT_CO_ASSIGN(view, NewRelation(name, "v"));
   }
   COT_CO_TRY(ReplaceViewOptions(COT_NODES(s, options), session_.database, &view));
   COT_CO_TRY(SetQuery(s->query, &view));
@@ -293,6 +310,7 @@ Task<SqlStatus> Definer::CreateView(const PgQuery__ViewStmt* s) {
       // Before format version 11, CASE, COALESCE and their like had no modifier.
       return is.name() == was.name() && is.type() == was.type() &&
              !AreInConflict(is.collation(), was.collation()) &&
+             (is.collation() == was.collation() || is.collation() == 0 || was.collation() == 0) &&
              (is.modifier() == was.modifier() || was.modifier() == -1);
     };
     if (view.columns_size() < old->stored.columns_size() ||

@@ -33,6 +33,14 @@ runtime::Task<SqlStatus> AllowCatalogWhenFull(Work* work) {
   co_return SqlStatus();
 }
 
+/// Of a statement that has changed columns. Any other than ALTER drops them only with CASCADE.
+bool CascadesToDependents(const Node& statement) {
+  return statement.node_case != COT_NODE(ALTER_TABLE_STMT) ||
+         std::ranges::any_of(COT_NODES(statement.alter_table_stmt, cmds), [](const Node* one) {
+           return one->alter_table_cmd->behavior == PG_QUERY__DROP_BEHAVIOR__DROP_CASCADE;
+         });
+}
+
 }  // namespace
 
 using runtime::Task;
@@ -86,6 +94,8 @@ Task<SqlResult<std::string>> Definer::Run(const Node* statement) {
   for (const auto& [was, is] : catalog_->TablesChangedSince(*before_)) {
     if (was == nullptr || is == nullptr) continue;
     TypeDefiner types(this);
+    COT_CO_ASSIGN(const bool recorded, types.RecordFormerFields(*was, *is));
+    if (recorded) COT_CO_TRY(co_await DropDependents(CascadesToDependents(*statement)));
     COT_CO_TRY(co_await types.FollowRowType(was));
   }
   COT_CO_TRY(co_await PlaceSequences());

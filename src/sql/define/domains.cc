@@ -6,13 +6,13 @@
 #include <utility>
 
 #include "sql/bind/type_binders.h"
-#include "sql/catalog/shown_text.h"
 #include "sql/catalog/type_nesting.h"
 #include "sql/define/clauses.h"
 #include "sql/define/tables/span_lock.h"
 #include "sql/define/type_definer.h"
 #include "sql/parse/fields.h"
 #include "sql/parse/parser.h"
+#include "sql/print/definitions.h"
 #include "sql/types/names.h"
 
 namespace coterie::sql {
@@ -265,9 +265,9 @@ TypeDefiner::Done TypeDefiner::ValidateDomain(Oid domain, const catalog::Check* 
   if (const std::vector<Holder> nested = HoldersOf(containers); !nested.empty())
     co_return RefuseHeld(domain, nested[0]);
   const std::string violated =
-      check == nullptr ? "value IS NOT DISTINCT FROM NULL"
-                       : fmt::format("NOT ({})", ShownText(check->expression(), check->bindings(),
-                                                           catalog, names));
+      check == nullptr
+          ? "value IS NOT DISTINCT FROM NULL"
+          : fmt::format("NOT ({})", ShownCheck(*catalog.FindDomain(domain), *check, session_));
   for (const Holder& holder : HoldersOf(derived)) {
     const Table& table = *holder.table;
     if (table.stored.unpopulated()) continue;

@@ -8,6 +8,7 @@
 #include "sql/define/clauses.h"
 #include "sql/define/definer.h"
 #include "sql/define/extended_statistics.h"
+#include "sql/define/rename.h"
 #include "sql/define/statements.h"
 #include "sql/parse/columns.h"
 
@@ -16,10 +17,9 @@ namespace coterie::sql {
 namespace {
 
 /// In all that the table says of its rows.
-void RenameInExpressions(catalog::Relation* table, const std::string& from, const std::string& to) {
-  const auto renamed = [&](const std::string& text) {
-    return text.empty() ? text : WithColumnRenamed(text, from, to);
-  };
+void RewriteExpressions(catalog::Relation* table,
+                        const std::function<std::string(const std::string&)>& rewrite) {
+  const auto renamed = [&](const std::string& text) { return text.empty() ? text : rewrite(text); };
   for (catalog::Check& check : *table->mutable_checks())
     check.set_expression(renamed(check.expression()));
   for (catalog::Index& index : *table->mutable_indexes()) {
@@ -47,7 +47,9 @@ SqlStatus RenameColumn(const Table& old, const std::string& from, const std::str
                   fmt::format("column \"{}\" of relation \"{}\" already exists", to, old.name()));
   }
   if (old.is_table()) COT_TRY(CheckColumnName(to));
-  RenameInExpressions(table, from, to);
+  KeepWholeRows(to, to, table);
+  RewriteExpressions(table,
+                     [&](const std::string& text) { return WithColumnRenamed(text, from, to); });
   table->mutable_columns(at)->set_name(to);
   return {};
 }
@@ -67,6 +69,19 @@ constexpr Renamable kRenamable[] = {
 };
 
 }  // namespace
+
+void KeepWholeRows(const std::string& from, const std::string& to, catalog::Relation* table) {
+  if (from != table->name() && from != "old" && from != "new") return;
+  const bool is_column = std::ranges::any_of(table->columns(), [&](const catalog::Column& one) {
+    return !one.dropped() && one.name() == from;
+  });
+  // In a trigger's condition, OLD and NEW are not the name of the table.
+  const auto triggers = table->triggers();
+  RewriteExpressions(table, [&](const std::string& text) {
+    return WithWholeRowRenamed(text, from, to, is_column);
+  });
+  if (from != to) *table->mutable_triggers() = triggers;
+}
 
 SqlStatus Definer::RenameSchema(const std::string& from, std::string name) {
   tag_ = "ALTER SCHEMA";
@@ -127,6 +142,7 @@ SqlStatus Definer::RenameConstraint(const std::string& from, const std::string& 
 SqlStatus Definer::RenameRelation(const std::string& name, Relation* table) {
   COT_TRY(RefuseTakenName(*table, name));
   COT_TRY(RefuseTakenType(table->schema(), name));
+  KeepWholeRows(table->name(), name, table);
   table->set_name(name);
   const TablePtr owner = catalog_->Find(table->sequence().owner_table());
   if (owner == nullptr) return {};

@@ -6,12 +6,14 @@
 #include <iterator>
 #include <utility>
 
+#include "sql/bind/trace.h"
 #include "sql/bind/type_binders.h"
 #include "sql/catalog/object_descriptions.h"
 #include "sql/catalog/type_nesting.h"
 #include "sql/define/tables/span_lock.h"
 #include "sql/define/type_definer.h"
 #include "sql/parse/parser.h"
+#include "sql/scoped_assign.h"
 #include "sql/state/binding_scope.h"
 #include "sql/types/arrays.h"
 #include "sql/types/enums.h"
@@ -124,19 +126,9 @@ std::set<Oid> WithAllDependents(const Catalog& catalog, std::set<Oid> entries) {
 /// Whether the label is in a text of the entry that TypeDefiner::TextsOf does not list.
 bool HasLabelElsewhere(const Catalog& catalog, Oid entry, const std::string& literal) {
   const auto has = [&](const std::string& text) { return text.contains(literal); };
-  if (const FunctionPtr function = catalog.FindFunction(entry)) {
-    return std::ranges::any_of(function->arguments(), has, &catalog::Argument::default_text) ||
-           std::ranges::any_of(function->statements(), has, &catalog::Function::Statement::text);
-  }
   const TablePtr table = catalog.Find(entry);
-  const auto in_policy = [&](const catalog::Policy& one) {
-    return has(one.condition().text()) || has(one.check().text());
-  };
-  return table != nullptr &&
-         (std::ranges::any_of(table->stored.triggers(), has, &catalog::Trigger::condition) ||
-          std::ranges::any_of(table->stored.policies(), in_policy) ||
-          std::ranges::any_of(table->stored.partition_key().parts(), has,
-                              &catalog::IndexPart::expression));
+  return table != nullptr && std::ranges::any_of(table->stored.partition_key().parts(), has,
+                                                 &catalog::IndexPart::expression);
 }
 
 SqlStatus BindStoredDefault(Binder& binder, const std::string& text,
@@ -261,6 +253,28 @@ TypeDefiner::Done TypeDefiner::RewriteValues(Oid type, std::set<Oid> types, Conv
   co_return SqlStatus();
 }
 
+SqlResult<bool> TypeDefiner::RecordFormerFields(const Table& was, const Table& is) {
+  const Oid type = was.stored.row_type();
+  if (type == 0 || (was.shape->fields() == is.shape->fields() && was.types == is.types) ||
+      !session_.database.host.has_feature(Feature::kSqlDomains)) {
+    return false;
+  }
+  const Catalog& catalog = definer_.current();
+  bool recorded = false;
+  for (const Oid entry :
+       WithAllDependents(catalog, DependentsOfTypes(catalog, TypesContaining(catalog, type)))) {
+    COT_ASSIGN(const bool changed,
+               ChangeTexts(entry, [this](const StoredText& one) { return RecordFieldsIn(one); }));
+    recorded = recorded || changed;
+  }
+  for (int i = 0; recorded && i < was.stored.columns_size(); ++i) {
+    const catalog::Column& now = is.stored.columns(i);
+    if (!now.dropped() && now.type() != was.stored.columns(i).type())
+      COT_TRY(definer_.RefuseUsedColumn(is.stored, i));
+  }
+  return recorded;
+}
+
 TypeDefiner::Done TypeDefiner::FollowRowType(TablePtr was) {
   const Catalog& catalog = definer_.current();
   const TablePtr is = catalog.Find(was->oid());
@@ -362,6 +376,7 @@ std::vector<TypeDefiner::StoredText> TypeDefiner::TextsOf(const TablePtr& table,
     for (catalog::IndexPart& part : *index.mutable_parts())
       out.push_back({part.mutable_expression(), MutableBindingsOf(index), over_table(0)});
   }
+  AddConditions(table, copy, &out);
   std::erase_if(out, [](const StoredText& one) { return one.text->empty(); });
   return out;
 }
@@ -388,6 +403,9 @@ std::vector<TypeDefiner::StoredText> TypeDefiner::TextsOf(catalog::Domain* copy)
 
 SqlStatus TypeDefiner::Rebind(const StoredText& stored, const std::string& text) const {
   const BindingScope scope(session_, stored.bindings);
+  // With a trace, the privileges of the user who alters the type do not matter.
+  BindTrace unused;
+  const ScopedAssign tracing(session_.bind_trace, &unused);
   Binder binder(session_, text, {});
   SqlStatus bound = stored.bind(binder, text);
   if (!bound) bound.error().position = 0;
@@ -426,32 +444,25 @@ bool TypeDefiner::RelabelText(const StoredText& stored, const std::string& from,
   }
   *stored.text = replaced_at(offsets);
   if (stored.bindings == nullptr) return true;
-  for (catalog::Bindings::Name& name : *stored.bindings->mutable_names()) {
-    for (std::uint32_t& offset : *name.mutable_offsets()) {
-      const auto before = std::ranges::lower_bound(offsets, offset) - offsets.begin();
-      offset = static_cast<std::uint32_t>(offset + (before * (std::ssize(is) - std::ssize(was))));
-    }
-  }
+  const auto shift = [&](std::uint32_t& offset) {
+    const auto before = std::ranges::lower_bound(offsets, offset) - offsets.begin();
+    offset = static_cast<std::uint32_t>(offset + (before * (std::ssize(is) - std::ssize(was))));
+  };
+  for (catalog::Bindings::Name& name : *stored.bindings->mutable_names())
+    std::ranges::for_each(*name.mutable_offsets(), shift);
+  if (stored.offsets != nullptr) std::ranges::for_each(*stored.offsets, shift);
   return true;
 }
 
 SqlResult<bool> TypeDefiner::RelabelEntry(Oid entry, const std::string& from,
                                           const std::string& to) {
-  const Catalog& catalog = definer_.current();
-  if (HasLabelElsewhere(catalog, entry, QuoteLiteral(from))) return false;
-  const TablePtr table = catalog.Find(entry);
-  const DomainPtr domain = catalog.FindDomain(entry);
-  catalog::Relation relation = table != nullptr ? table->stored : catalog::Relation();
-  catalog::Domain type = domain != nullptr ? *domain : catalog::Domain();
-  bool changed = false, done = true;
-  for (const StoredText& one : table != nullptr ? TextsOf(table, &relation) : TextsOf(&type)) {
+  if (HasLabelElsewhere(definer_.current(), entry, QuoteLiteral(from))) return false;
+  bool done = true;
+  COT_TRY(ChangeTexts(entry, [&](const StoredText& one) {
     const std::string before = *one.text;
     done = RelabelText(one, from, to) && done;
-    changed = changed || *one.text != before;
-  }
-  if (!changed) return done;
-  COT_TRY(table != nullptr ? definer_.Save(std::move(relation)) : definer_.Store(std::move(type)));
-  definer_.Show();
+    return *one.text != before;
+  }));
   return done;
 }
 

@@ -52,6 +52,10 @@ class TypeDefiner {
   /// Rewrites the stored values of a relation's row type after its columns have changed. Error:
   /// 0A000, some value or definition cannot follow.
   Done FollowRowType(TablePtr was);
+  /// Before that: has the definitions that list the former fields record them, which those of
+  /// earlier releases and row constructors have not done. Returns whether any has changed.
+  /// Error: 0A000, one reads a field whose type has changed.
+  SqlResult<bool> RecordFormerFields(const Table& was, const Table& is);
 
  private:
   /// A table or a materialized view, and its columns that hold values of some types.
@@ -64,6 +68,7 @@ class TypeDefiner {
     std::string* text;
     catalog::Bindings* bindings;  ///< null: it has none
     std::function<SqlStatus(Binder& binder, const std::string& text)> bind;
+    google::protobuf::RepeatedField<std::uint32_t>* offsets = nullptr;  ///< of a policy
   };
   /// The function that converts a column's value, and its arguments after that value.
   struct Conversion {
@@ -125,6 +130,16 @@ class TypeDefiner {
   /// Whether the text can be bound, after its literals of an enum have got the new label.
   bool RelabelText(const StoredText& stored, const std::string& from, const std::string& to) const;
   SqlResult<bool> RelabelEntry(Oid entry, const std::string& from, const std::string& to);
+
+  // stored_texts.cc
+  /// Those of the table's triggers and policies.
+  static void AddConditions(const TablePtr& table, catalog::Relation* copy,
+                            std::vector<StoredText>* out);
+  static std::vector<StoredText> TextsOf(catalog::Function* copy);
+  /// Calls `change` with each text of the entry, and stores the entry if any call returns true.
+  SqlResult<bool> ChangeTexts(Oid entry, const std::function<bool(const StoredText&)>& change);
+  /// Adds the fields that the text used before the statement. False: its bindings had them all.
+  bool RecordFieldsIn(const StoredText& stored) const;
 
   Definer& definer_;
   SessionState& session_;

@@ -63,20 +63,23 @@ struct Mention {
   std::size_t begin = 0;  // in the text, with the table's name if that is there
   std::size_t at = 0;     // the column's own
   std::size_t end = 0;
+  bool is_star = false;  // t.*, where the name is that of the table
 };
 
 /// The last ones first.
-std::vector<Mention> Mentions(const std::string& expression) {
+std::vector<Mention> Mentions(const std::string& expression, bool with_stars = false) {
   constexpr std::size_t kBefore = std::string_view("SELECT ").size();  // ParseExpression's
   std::vector<Mention> out;
   const auto parsed = ParseExpression(expression);
   if (!parsed) return out;
   ForEachColumn(parsed->statement->base, [&](const PgQuery__ColumnRef& column) {
-    const Nodes names = COT_NODES(&column, fields);
-    if (LastWord(names).empty()) return;  // t.*
+    const bool is_star = LastWord(COT_NODES(&column, fields)).empty();
+    const Nodes names = COT_NODES(&column, fields).first(column.n_fields - (is_star ? 1 : 0));
+    if (is_star && (!with_stars || names.empty())) return;
     Mention one{.name = std::string(LastWord(names)),
                 .begin = static_cast<std::size_t>(column.location) - kBefore};
     one.at = one.begin;
+    one.is_star = is_star;
     for (std::size_t i = 1; i < names.size(); ++i) one.at = EndOfName(expression, one.at) + 1;
     one.end = EndOfName(expression, one.at);
     out.push_back(std::move(one));
@@ -102,6 +105,18 @@ std::set<std::string> ColumnsIn(const std::string& expression) {
 std::string WithColumnRenamed(std::string expression, std::string_view from, std::string_view to) {
   for (const Mention& one : Mentions(expression)) {
     if (one.name == from) expression.replace(one.at, one.end - one.at, QuoteIdentifier(to));
+  }
+  return expression;
+}
+
+std::string WithWholeRowRenamed(std::string expression, std::string_view from, std::string_view to,
+                                bool is_column) {
+  if (!expression.contains(QuoteIdentifier(from))) return expression;
+  for (const Mention& one : Mentions(expression, /*with_stars=*/true)) {
+    const bool is_bare = one.begin == one.at && !one.is_star;
+    if (one.name != from || (!one.is_star && (is_column || !is_bare))) continue;
+    expression.replace(one.begin, one.end - one.begin,
+                       QuoteIdentifier(to) + (is_bare ? ".*::pg_catalog.record" : ""));
   }
   return expression;
 }

@@ -18,5 +18,9 @@ SqlResult<std::string> TextOverTable(const Node* expression);
 std::set<std::string> ColumnsIn(const std::string& expression);
 /// The same expression after the column `from` is called `to`.
 std::string WithColumnRenamed(std::string expression, std::string_view from, std::string_view to);
+/// The same after its table `from` is called `to`. A bare name becomes a form that no column can
+/// hide, unless `is_column` says that it means a column.
+std::string WithWholeRowRenamed(std::string expression, std::string_view from, std::string_view to,
+                                bool is_column);
 
 }  // namespace coterie::sql

@@ -36,6 +36,7 @@ class PostponedKeys;
 class SchemaLocks;
 class Snapshot;
 class Variables;
+struct BindTrace;
 struct TriggerData;
 namespace plpgsql {
 struct SessionCache;
@@ -135,6 +136,8 @@ struct SessionState {
   /// While a stored definition is bound, how its names are resolved (binding_scope.h). Null: along
   /// search_path.
   std::shared_ptr<const CatalogNames> scoped_names;
+  /// Not null while a stored definition is bound to be printed (bind/trace.h).
+  BindTrace* bind_trace = nullptr;
   /// It binds only the stored query of an incrementally maintained view. Set it before any lookup.
   bool maintains_view = false;
 

@@ -4,4 +4,4 @@ coterie_library(coterie_sql_system
           system_indexes.cc system_partitions.cc system_policies.cc system_prepared.cc system_ranges.cc system_relations.cc system_roles.cc
           system_scan.cc system_settings.cc system_statistics.cc system_tables.cc system_text_search.cc system_time_zones.cc
           system_triggers.cc system_types.cc view_definitions.cc
-  DEPS coterie_sql_run)
+  DEPS coterie_sql_print coterie_sql_run)

@@ -5,13 +5,11 @@
 #include <utility>
 
 #include "sql/catalog/definitions.h"
-#include "sql/catalog/inferred_bindings.h"
-#include "sql/catalog/shown_text.h"
+#include "sql/print/definitions.h"
 #include "sql/run/execution.h"
 #include "sql/run/session_functions.h"
 #include "sql/state/session_state.h"
 #include "sql/system/system_rows.h"
-#include "sql/system/view_definitions.h"
 #include "sql/types/arrays.h"
 #include "sql/types/calls.h"
 #include "sql/types/extensions/extension.h"
@@ -53,27 +51,14 @@ SqlResult<Datum> IsTypeVisible(Arguments arguments, Execution& x) {
   return Datum(names.IsTypeVisible(oid));
 }
 SqlResult<Datum> Yes(Arguments, Execution&) { return Datum(true); }
-/// For the kinds of objects that do not exist here, such as rules.
+/// For the kinds of objects that do not exist here.
 SqlResult<Datum> Nothing(Arguments, Execution&) { return Datum(); }
 
-/// Whether the text ends with the parenthesis that closes its first character.
-bool IsInParentheses(std::string_view text) {
-  if (!text.starts_with('(')) return false;
-  int depth = 0;
-  for (std::size_t at = 0; at < text.size(); ++at) {
-    if (text[at] == '\'' || text[at] == '"') at = text.find(text[at], at + 1);
-    if (at == text.npos) return false;
-    if (text[at] == '(') ++depth;
-    if (text[at] == ')' && --depth == 0) return at + 1 == text.size();
-  }
-  return false;
-}
-
-/// The catalogs hold expressions as text. The pretty form has no outer parentheses.
-SqlResult<Datum> ExpressionText(Arguments arguments, Execution&) {
-  const std::string_view text = arguments[0].text();
-  const bool pretty = arguments.size() > 2 && arguments[2].boolean();
-  return pretty && IsInParentheses(text) ? Text(text.substr(1, text.size() - 2)) : arguments[0];
+/// The catalogs hold expressions as text, in the form that is not pretty.
+SqlResult<Datum> ExpressionText(Arguments arguments, Execution& x) {
+  if (arguments.size() < 3 || !arguments[2].boolean()) return arguments[0];
+  return Datum(PrettyExpressions(arguments[0].text(), x.session.catalog->Find(OidOf(arguments[1])),
+                                 x.session));
 }
 
 /// The only tablespace is the default one, which has no location of its own.
@@ -85,7 +70,7 @@ SqlResult<Datum> IndexText(Arguments arguments, Execution& x) {
   if (found.index == nullptr) return Datum();
   const std::int64_t column = arguments.size() > 1 ? arguments[1].integer() : 0;
   const bool pretty = arguments.size() > 2 && arguments[2].boolean();
-  const catalog::Index index = ShownIndex(*found.table, *found.index, catalog, *x.context()->names);
+  const catalog::Index index = ShownIndex(found.table, *found.index, x.session, {.pretty = pretty});
   if (column == 0)
     return Datum::Text(DefinitionOf(*x.context()->names, *found.table, index, pretty));
   if (column < 0 || column > index.parts_size() + index.include_size()) return Datum();
@@ -100,24 +85,20 @@ SqlResult<Datum> ConstraintText(Arguments arguments, Execution& x) {
   const Catalog& catalog = *x.session.catalog;
   const CatalogNames& names = *x.context()->names;
   const Oid oid = OidOf(arguments[0]);
-  const auto check_text = [&](const catalog::Check& check, const catalog::Bindings& bound) {
-    catalog::Check shown = check;
-    shown.set_expression(ShownText(check.expression(), bound, catalog, names));
-    return Datum::Text(ConstraintOf(shown, arguments.size() > 1 && arguments[1].boolean()));
-  };
+  const PrintStyle style{.pretty = arguments.size() > 1 && arguments[1].boolean()};
   if (const DomainPtr domain = catalog.FindDomain(catalog.EntryOfPart(oid))) {
     const auto check = std::ranges::find(domain->checks(), oid, &catalog::Check::oid);
-    return check_text(*check, check->bindings());
+    return Datum(ConstraintOf(*check, ShownCheck(*domain, *check, x.session, style)));
   }
   const TablePtr table = catalog.TableOfPart(oid);
   if (table == nullptr) return Datum();
   for (const catalog::Index& index : table->stored.indexes()) {
     if (index.constraint() && index.constraint_oid() == oid)
-      return Datum::Text(ConstraintOf(names, *table, ShownIndex(*table, index, catalog, names)));
+      return Datum::Text(ConstraintOf(names, *table, ShownIndex(table, index, x.session, style)));
   }
   for (const catalog::Check& check : table->stored.checks()) {
     if (check.oid() != oid) continue;
-    return check_text(check, ExpressionBindings(check, check.expression(), *table, catalog, names));
+    return Datum(ConstraintOf(check, ShownCheck(table, check, x.session, style)));
   }
   for (const catalog::ForeignKey& key : table->stored.foreign_keys()) {
     if (key.oid() == oid) return Datum::Text(ConstraintOf(catalog, *table, key, names));
@@ -131,13 +112,35 @@ SqlResult<Datum> ConstraintText(Arguments arguments, Execution& x) {
 }
 
 /// The view is given by its number, or by its name as text.
-SqlResult<Datum> ViewText(Arguments arguments, Execution& x) {
+SqlResult<Datum> StyledViewText(Arguments arguments, Execution& x, PrintStyle style) {
   COT_ASSIGN(const Oid oid, arguments[0].is_text()
                                 ? x.call.style.names->Find(type_oid::kRegclass, arguments[0].text())
                                 : SqlResult<Oid>(OidOf(arguments[0])));
   const TablePtr view = x.session.catalog->Find(oid);
   if (view == nullptr || view->stored.query().empty()) return Datum();
-  return Datum(ViewDefinition(*view, x.session));
+  return Datum(ShownQuery(*view, x.session, style) + ";");
+}
+
+SqlResult<Datum> ViewText(Arguments arguments, Execution& x) {
+  return StyledViewText(arguments, x, {.pretty = arguments.size() > 1 && arguments[1].boolean()});
+}
+
+SqlResult<Datum> WrappedViewText(Arguments arguments, Execution& x) {
+  return StyledViewText(arguments, x,
+                        {.pretty = true, .wrap_column = static_cast<int>(arguments[1].integer())});
+}
+
+/// The only rules are those of views, and have their numbers.
+SqlResult<Datum> RuleText(Arguments arguments, Execution& x) {
+  COT_ASSIGN(const Datum query, ViewText(arguments, x));
+  if (query.is_null()) return Datum();
+  const TablePtr view = x.session.catalog->Find(OidOf(arguments[0]));
+  const bool is_bare =
+      arguments.size() > 1 && arguments[1].boolean() && x.context()->names->IsVisible(view->oid());
+  return Datum(
+      fmt::format("CREATE RULE \"_RETURN\" AS\n    ON SELECT TO {}{} DO INSTEAD {}",
+                  is_bare ? "" : Quoted(x.session.catalog->SchemaName(view->stored.schema())) + ".",
+                  Quoted(view->name()), query.text()));
 }
 
 SqlResult<Datum> IsRoutineVisible(Arguments arguments, Execution& x) {
@@ -288,7 +291,7 @@ std::vector<SessionFunction> Definitions() {
        .since = 10,
        .arguments = {kOid, kInt4},
        .result = kText,
-       .call = ViewText},
+       .call = WrappedViewText},
       {.name = "pg_get_serial_sequence",
        .since = 10,
        .arguments = {kText, kText},
@@ -324,7 +327,7 @@ std::vector<SessionFunction> Particulars() {
        .arguments = {kOid, kBool},
        .result = kText,
        .defaults = 1,
-       .call = Nothing},
+       .call = RuleText},
       {.name = "pg_relation_is_publishable",
        .since = 10,
        .arguments = {kRegclass},

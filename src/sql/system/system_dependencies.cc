@@ -142,6 +142,7 @@ class DependencyRows {
   }
 
   Oid SystemTableOfObject(Oid oid) const {
+    if (catalog_.schemas().contains(oid)) return kPgNamespace;
     if (catalog_.Find(oid) != nullptr || catalog_.FindIndex(oid).index != nullptr) return kPgClass;
     if (const FunctionPtr function = catalog_.FindFunction(oid)) return SystemTableOf(*function);
     const ObjectPtr object = catalog_.FindObject(oid);
@@ -256,7 +257,7 @@ class DependencyRows {
 
   void AddDefault(const Table& table, int at) {
     const catalog::Column& column = table.stored.columns(at);
-    if (column.dropped() || column.default_text().empty()) return;
+    if (column.dropped() || !HasListedDefault(table, column)) return;
     const ObjectAddress value{kPgAttrdef, DefaultOid(table.oid(), at)};
     Add(value, {kPgClass, table.oid(), static_cast<std::uint32_t>(at) + 1},
         column.generated() ? kInternal : kAuto);

@@ -10,6 +10,7 @@
 #include "sql/catalog/function_definitions.h"
 #include "sql/catalog/routines.h"
 #include "sql/catalog/triggers.h"
+#include "sql/print/definitions.h"
 #include "sql/run/execution.h"
 #include "sql/state/session_state.h"
 #include "sql/system/open_schemas.h"
@@ -82,16 +83,14 @@ void SetParameterColumns(const catalog::Function& function, Rows& rows) {
   if (named) rows.Set({{"proargnames", ArrayOf(type_oid::kText, std::move(names))}});
 }
 
-void AddUserFunction(const catalog::Function& function, const Catalog& catalog, Execution& x,
-                     Rows& rows) {
-  const CatalogNames& names = *x.context()->names;
+void AddUserFunction(const catalog::Function& stored, Execution& x, Rows& rows) {
+  const catalog::Function function = ShownFunction(stored, x.session);
   const bool aggregate = KindOf(function) == RoutineKind::kAggregate;
   std::vector<Oid> inputs;
   std::vector<std::string> defaults;
   for (const catalog::Argument& input : function.arguments()) {
     inputs.push_back(input.type());
-    if (!input.default_text().empty())
-      defaults.push_back(ParameterDefaultText(function, input, catalog, names));
+    if (!input.default_text().empty()) defaults.push_back(input.default_text());
   }
   const bool is_compiled = LanguageOf(function) < kLanguageSql;
   const float usual_cost = is_compiled ? 1 : kDefaultRoutineCost;
@@ -122,7 +121,7 @@ void AddUserFunction(const catalog::Function& function, const Catalog& catalog, 
   if (!defaults.empty())
     rows.Set({{"proargdefaults", Datum(fmt::format("{}", fmt::join(defaults, ", ")))}});
   if (!function.standard_body().empty())
-    rows.Set({{"prosqlbody", Datum(StandardBodyText(function, catalog, names))}});
+    rows.Set({{"prosqlbody", Datum(StandardBodyText(function))}});
   Row settings;
   for (const catalog::Function::Setting& one : function.settings())
     settings.emplace_back(fmt::format("{}={}", one.name(), one.value()));
@@ -145,7 +144,7 @@ void FillRoutines(const Catalog& catalog, Execution& x, Rows& rows) {
     AddBuiltInFunction(trigger, 'f', rows);
   }
   for (const auto& [oid, function] : catalog.functions()) {
-    if (IsRoutine(*function)) AddUserFunction(*function, catalog, x, rows);
+    if (IsRoutine(*function)) AddUserFunction(*function, x, rows);
   }
 }
 
@@ -237,8 +236,8 @@ FunctionPtr RoutineWithOid(const Datum& oid, const Execution& x) {
 template <bool kWithDefaults>
 SqlResult<Datum> RoutineArguments(std::span<const Datum> arguments, Execution& x) {
   if (const FunctionPtr own = RoutineWithOid(arguments[0], x)) {
-    return Datum(
-        FunctionArgumentsText(*own, kWithDefaults, *x.session.catalog, *x.context()->names));
+    return Datum(FunctionArgumentsText(kWithDefaults ? ShownFunction(*own, x.session) : *own,
+                                       kWithDefaults, *x.context()->names));
   }
   const Function* const function = FindFunction(static_cast<Oid>(arguments[0].integer()));
   if (function == nullptr) return Datum();
@@ -263,13 +262,14 @@ SqlResult<Datum> RoutineDefinition(std::span<const Datum> arguments, Execution& 
   if (own == nullptr) return Datum();
   if (KindOf(*own) == RoutineKind::kAggregate)
     return Refuse("42809", fmt::format("\"{}\" is an aggregate function", own->name()));
-  return Datum(FunctionDefinitionText(*own, *x.session.catalog, *x.context()->names));
+  return Datum(FunctionDefinitionText(ShownFunction(*own, x.session), *x.session.catalog,
+                                      *x.context()->names));
 }
 
 SqlResult<Datum> RoutineStandardBody(std::span<const Datum> arguments, Execution& x) {
   const FunctionPtr own = RoutineWithOid(arguments[0], x);
   if (own == nullptr || own->standard_body().empty()) return Datum();
-  return Datum(StandardBodyText(*own, *x.session.catalog, *x.context()->names));
+  return Datum(StandardBodyText(ShownFunction(*own, x.session)));
 }
 
 /// (routine, the position of a parameter among all, from 1)
@@ -280,10 +280,11 @@ SqlResult<Datum> RoutineParameterDefault(std::span<const Datum> arguments, Execu
   const std::int64_t at = arguments[1].integer() - 1;
   if (at < 0 || at >= std::ssize(all) || !IsInput(all[static_cast<std::size_t>(at)]))
     return Datum();
+  const catalog::Function shown = ShownFunction(*own, x.session);
   const catalog::Argument& input =
-      own->arguments(static_cast<int>(std::count_if(all.begin(), all.begin() + at, IsInput)));
+      shown.arguments(static_cast<int>(std::count_if(all.begin(), all.begin() + at, IsInput)));
   if (input.default_text().empty()) return Datum();
-  return Datum(ParameterDefaultText(*own, input, *x.session.catalog, *x.context()->names));
+  return Datum(input.default_text());
 }
 
 /// NULL if the text names no function, or several.

@@ -8,6 +8,7 @@
 #include "sql/catalog/inheritance.h"
 #include "sql/catalog/partition_map.h"
 #include "sql/catalog/partition_text.h"
+#include "sql/print/definitions.h"
 #include "sql/run/execution.h"
 #include "sql/state/session_state.h"
 #include "sql/system/system_rows.h"
@@ -32,10 +33,10 @@ void FillInherits(const Catalog& catalog, Execution& /*execution*/, Rows& rows) 
   }
 }
 
-void FillPartitionedTable(const Catalog& catalog, Execution& /*execution*/, Rows& rows) {
+void FillPartitionedTable(const Catalog& catalog, Execution& x, Rows& rows) {
   for (const TablePtr& table : rows.Relations(catalog)) {
     if (!table->is_partitioned()) continue;
-    const catalog::PartitionKey& key = table->stored.partition_key();
+    const catalog::PartitionKey key = ShownPartitionKey(*table, x.session);
     std::vector<Oid> columns, collations;
     std::vector<std::string> expressions;
     for (int i = 0; i < key.parts_size(); ++i) {
@@ -61,15 +62,16 @@ SqlResult<Datum> PartitionKeyDefinition(std::span<const Datum> arguments, Execut
   const Catalog& catalog = *x.session.catalog;
   const TablePtr table = catalog.Find(static_cast<Oid>(arguments[0].integer()));
   if (table == nullptr || !table->is_partitioned()) return Datum();
-  return Text(PartitionKeyText(catalog, *table, *x.context()->names));
+  return Text(PartitionKeyText(*table, ShownPartitionKey(*table, x.session), *x.context()->names));
 }
 
 SqlResult<Datum> PartitionConstraintDefinition(std::span<const Datum> arguments, Execution& x) {
   const Catalog& catalog = *x.session.catalog;
   const TablePtr table = catalog.Find(static_cast<Oid>(arguments[0].integer()));
   if (table == nullptr) return Datum();
-  const std::string text =
-      PartitionConstraintText(catalog, *table, *x.context()->names, x.call.style);
+  const std::string text = PartitionConstraintText(
+      catalog, *table, *x.context()->names, x.call.style,
+      [&](const Table& above) { return ShownPartitionKey(above, x.session); });
   return text.empty() ? Datum() : Text(text);
 }
 

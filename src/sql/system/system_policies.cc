@@ -3,8 +3,8 @@
 #include <set>
 #include <utility>
 
-#include "sql/catalog/shown_text.h"
 #include "sql/parse/parser.h"
+#include "sql/print/definitions.h"
 #include "sql/run/execution.h"
 #include "sql/state/actor.h"
 #include "sql/system/system_security.h"
@@ -15,52 +15,9 @@ namespace coterie::sql {
 
 namespace {
 
-/// The length of the qualified name with which the text begins.
-std::size_t LengthOfColumnName(std::string_view text) {
-  bool quoted = false;
-  const auto end = std::ranges::find_if(text, [&quoted](unsigned char c) {
-    quoted = quoted != (c == '"');
-    return !quoted && c != '"' && c != '.' && c != '_' && c != '$' && c < 0x80 &&
-           std::isalnum(c) == 0;
-  });
-  return static_cast<std::size_t>(end - text.begin());
-}
-
-/// Writes the present names of the table and its columns where the text has former ones.
-void FollowRenames(const Table& table, catalog::PolicyExpression* expression) {
-  std::string& text = *expression->mutable_text();
-  const auto& old_names = expression->column_names();
-  for (const std::uint32_t offset : std::views::reverse(expression->offsets())) {
-    const std::size_t length = LengthOfColumnName(std::string_view(text).substr(offset));
-    const SqlResult<std::vector<std::string>> words = SplitName(text.substr(offset, length));
-    const auto column = words ? std::ranges::find(old_names, words->back()) : old_names.end();
-    if (column == old_names.end()) continue;
-    const std::string& name =
-        table.stored.columns(static_cast<int>(column - old_names.begin())).name();
-    if (name == *column && (words->size() == 1 || table.name() == expression->table_name()))
-      continue;
-    // The new name alone might mean a column of a subquery.
-    const std::string now = Quoted(table.name()) + "." + Quoted(name);
-    text.replace(offset, length, now);
-    for (catalog::Bindings::Name& bound : *expression->mutable_bindings()->mutable_names()) {
-      for (std::uint32_t& at : *bound.mutable_offsets()) {
-        if (at > offset) at = static_cast<std::uint32_t>(at + now.size() - length);
-      }
-    }
-  }
-}
-
-Datum ShownPolicyText(const Table& table, catalog::PolicyExpression expression,
-                      const Catalog& catalog, const Execution& x) {
-  if (expression.text().empty()) return {};
-  const SqlResult<Parsed> parsed = ParseExpression(expression.text());
-  const auto kind = parsed ? parsed->statement->node_case : COT_NODE(A_EXPR);
-  const bool is_operand =
-      kind == COT_NODE(A_CONST) || kind == COT_NODE(COLUMN_REF) || kind == COT_NODE(FUNC_CALL);
-  FollowRenames(table, &expression);
-  const std::string text =
-      ShownText(expression.text(), expression.bindings(), catalog, *x.context()->names);
-  return Text(is_operand ? text : "(" + text + ")");
+Datum ShownPolicyText(const TablePtr& table, const catalog::PolicyExpression& expression,
+                      Execution& x) {
+  return expression.text().empty() ? Datum() : Text(ShownPolicy(table, expression, x.session));
 }
 
 }  // namespace
@@ -84,8 +41,8 @@ void FillPolicies(const Catalog& catalog, Execution& x, Rows& rows) {
       Row roles;
       for (const std::string& name : names) roles.push_back(Text(name));
       const std::size_t command = privilege::kLetters.find(policy.command());
-      const Datum condition = ShownPolicyText(*table, policy.condition(), catalog, x);
-      const Datum check = ShownPolicyText(*table, policy.check(), catalog, x);
+      const Datum condition = ShownPolicyText(table, policy.condition(), x);
+      const Datum check = ShownPolicyText(table, policy.check(), x);
       rows.Add(
           {{"oid", Number(policy.oid())},
            {"polname", Text(policy.name())},

@@ -13,8 +13,8 @@
 #include "sql/catalog/inheritance.h"
 #include "sql/catalog/inverted_layout.h"
 #include "sql/catalog/partition_text.h"
-#include "sql/catalog/shown_text.h"
 #include "sql/parse/columns.h"
+#include "sql/print/definitions.h"
 #include "sql/run/execution.h"
 #include "sql/system/system_rows.h"
 #include "sql/system/system_security.h"
@@ -105,7 +105,7 @@ void AddColumnAttribute(const Catalog& catalog, const Table& table, int at, Exec
       column.dropped() ? fmt::format("........pg.dropped.{}........", at + 1) : column.name();
   AddAttribute(table.oid(), name, column.type(), column.modifier(), at + 1, rows);
   rows.Set({{"attnotnull", Datum(column.not_null())},
-            {"atthasdef", Datum(!column.default_text().empty())},
+            {"atthasdef", Datum(HasListedDefault(table, column))},
             {"attisdropped", Datum(column.dropped())}});
   if (!column.identity().empty()) rows.Set({{"attidentity", Letter(column.identity()[0])}});
   if (column.collation() != 0) rows.Set({{"attcollation", Number(column.collation())}});
@@ -192,8 +192,7 @@ void AddCheckConstraint(const Catalog& catalog, const Table& table, const catalo
             {"conislocal", Datum(!check.only_inherited())},
             {"coninhcount", Number(InheritedCount(catalog, table.stored, check))},
             {"connoinherit", Datum(check.no_inherit())},
-            {"conkey", over.empty() ? Datum() : NumberArray(type_oid::kInt2, over)},
-            {"conbin", Text(check.expression())}});
+            {"conkey", over.empty() ? Datum() : NumberArray(type_oid::kInt2, over)}});
 }
 
 void AddForeignKeyConstraint(const Catalog& catalog, const Table& table,
@@ -280,7 +279,7 @@ void FillAttribute(const Catalog& catalog, Execution& x, Rows& rows) {
 void FillIndex(const Catalog& catalog, Execution& x, Rows& rows) {
   for (const TablePtr& table : rows.Relations(catalog)) {
     for (const catalog::Index& index : table->stored.indexes()) {
-      const catalog::Index shown = ShownIndex(*table, index, catalog, *x.context()->names);
+      const catalog::Index shown = ShownIndex(table, index, x.session);
       std::vector<std::uint32_t> keys, options, classes, collations;
       std::string expressions;
       for (const catalog::IndexPart& part : shown.parts()) {
@@ -315,18 +314,20 @@ void FillIndex(const Catalog& catalog, Execution& x, Rows& rows) {
                 {"indclass", NumberVector(type_oid::kOid, classes)},
                 {"indoption", NumberVector(type_oid::kInt2, options)},
                 {"indexprs", expressions.empty() ? Datum() : Text(expressions)},
-                {"indpred", predicate.empty() ? Datum() : Text(AsOperand(predicate))}});
+                {"indpred", predicate.empty() ? Datum() : Text(predicate)}});
     }
   }
 }
 
-void FillConstraint(const Catalog& catalog, Execution&, Rows& rows) {
+void FillConstraint(const Catalog& catalog, Execution& x, Rows& rows) {
   for (const TablePtr& table : rows.Relations(catalog)) {
     for (const catalog::Index& index : table->stored.indexes()) {
       if (index.constraint()) AddIndexConstraint(catalog, *table, index, rows);
     }
-    for (const catalog::Check& check : table->stored.checks())
+    for (const catalog::Check& check : table->stored.checks()) {
       AddCheckConstraint(catalog, *table, check, rows);
+      rows.Set({{"conbin", Text(ShownCheck(table, check, x.session))}});
+    }
     for (const catalog::ForeignKey& key : table->stored.foreign_keys())
       AddForeignKeyConstraint(catalog, *table, key, rows);
   }
@@ -336,11 +337,11 @@ void FillAttrdef(const Catalog& catalog, Execution& x, Rows& rows) {
   for (const TablePtr& table : rows.Relations(catalog)) {
     for (int i = 0; i < table->stored.columns_size(); ++i) {
       const catalog::Column& column = table->stored.columns(i);
-      if (column.default_text().empty()) continue;
+      if (!HasListedDefault(*table, column)) continue;
       rows.Add({{"oid", Number(DefaultOid(table->oid(), i))},
                 {"adrelid", Number(table->oid())},
                 {"adnum", Number(i + 1)},
-                {"adbin", Text(ShownDefault(*table, column, catalog, *x.context()->names))}});
+                {"adbin", Text(ShownDefault(table, column, x.session))}});
     }
   }
 }

@@ -10,14 +10,13 @@
 
 #include "sql/catalog/collations.h"
 #include "sql/catalog/definitions.h"
-#include "sql/catalog/shown_text.h"
+#include "sql/print/definitions.h"
 #include "sql/run/execution.h"
 #include "sql/state/actor.h"
 #include "sql/state/session_state.h"
 #include "sql/system/hooks.h"
 #include "sql/system/system_rows.h"
 #include "sql/system/system_security.h"
-#include "sql/system/view_definitions.h"
 #include "sql/types/type.h"
 
 namespace coterie::sql {
@@ -141,7 +140,7 @@ void FillViews(const Catalog& catalog, Execution& x, Rows& rows) {
     rows.Add({{"schemaname", Text(catalog.SchemaName(table->stored.schema()))},
               {"viewname", Text(table->name())},
               {"viewowner", OwnerName(table->stored.security(), x)},
-              {"definition", Text(ViewDefinition(*table, x.session))}});
+              {"definition", Text(ShownQuery(*table, x.session) + ";")}});
   }
 }
 
@@ -153,14 +152,14 @@ void FillMaterializedViews(const Catalog& catalog, Execution& x, Rows& rows) {
               {"matviewowner", OwnerName(table->stored.security(), x)},
               {"hasindexes", Datum(!table->stored.indexes().empty())},
               {"ispopulated", Datum(!table->stored.unpopulated())},
-              {"definition", Text(ViewDefinition(*table, x.session))}});
+              {"definition", Text(ShownQuery(*table, x.session) + ";")}});
   }
 }
 
 void FillIndexes(const Catalog& catalog, Execution& x, Rows& rows) {
   for (const TablePtr& table : rows.Relations(catalog)) {
     for (const catalog::Index& index : table->stored.indexes()) {
-      const catalog::Index shown = ShownIndex(*table, index, catalog, *x.context()->names);
+      const catalog::Index shown = ShownIndex(table, index, x.session);
       rows.Add({{"schemaname", Text(catalog.SchemaName(table->stored.schema()))},
                 {"tablename", Text(table->name())},
                 {"indexname", Text(index.name())},

@@ -6,8 +6,8 @@
 #include <utility>
 
 #include "sql/bind/write_target.h"
-#include "sql/catalog/shown_text.h"
 #include "sql/catalog/triggers.h"
+#include "sql/print/definitions.h"
 #include "sql/run/execution.h"
 #include "sql/system/system_rows.h"
 #include "sql/types/texts.h"
@@ -82,18 +82,6 @@ std::string ShownTriggerEvents(const catalog::Trigger& trigger, const Table& tab
   return fmt::format("{}", fmt::join(events, " OR "));
 }
 
-/// Unless it is `pretty`, PostgreSQL puts each operator in parentheses. Here the outermost gets
-/// them.
-std::string ShownTriggerCondition(const catalog::Trigger& trigger, const Catalog& catalog,
-                                  const CatalogNames& names, bool pretty) {
-  const std::string text = ShownText(trigger.condition(), trigger.bindings(), catalog, names);
-  const SqlResult<Parsed> parsed = ParseExpression(trigger.condition());
-  const auto kind = parsed ? parsed->statement->node_case : COT_NODE(A_CONST);
-  const bool is_operator = kind == COT_NODE(A_EXPR) || kind == COT_NODE(BOOL_EXPR) ||
-                           kind == COT_NODE(NULL_TEST) || kind == COT_NODE(BOOLEAN_TEST);
-  return is_operator && !pretty ? "(" + text + ")" : text;
-}
-
 std::string ShownTriggerCall(const catalog::Trigger& trigger, const Catalog& catalog,
                              const CatalogNames& names) {
   std::string name;
@@ -138,7 +126,7 @@ SqlResult<Datum> TriggerDefinition(std::span<const Datum> arguments, Execution& 
   if (!trigger.new_table().empty()) out += "NEW TABLE AS " + Quoted(trigger.new_table()) + " ";
   out += IsForRows(trigger) ? "FOR EACH ROW " : "FOR EACH STATEMENT ";
   if (!trigger.condition().empty())
-    out += "WHEN (" + ShownTriggerCondition(trigger, catalog, names, pretty) + ") ";
+    out += "WHEN (" + ShownCondition(table, trigger, x.session, {.pretty = pretty}) + ") ";
   return Datum::Text(out + "EXECUTE FUNCTION " + ShownTriggerCall(trigger, catalog, names));
 }
 

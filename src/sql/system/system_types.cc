@@ -5,7 +5,7 @@
 
 #include "sql/catalog/collations.h"
 #include "sql/catalog/definitions.h"
-#include "sql/catalog/shown_text.h"
+#include "sql/print/definitions.h"
 #include "sql/run/execution.h"
 #include "sql/system/system_security.h"
 #include "sql/types/names.h"
@@ -104,8 +104,7 @@ void FillTypes(const Catalog& catalog, Execution& x, Rows& rows) {
               {"typndims", Number(!IsDomain(domain->base()) && CategoryOf(oid) == 'A' ? 1 : 0)}});
     if (domain->collation() != 0) rows.Set({{"typcollation", Number(domain->collation())}});
     if (domain->default_text().empty()) continue;
-    const Datum shown(AsOperand(
-        ShownText(domain->default_text(), domain->bindings(), catalog, *x.context()->names)));
+    const Datum shown(ShownDefault(*domain, x.session));
     rows.Set({{"typdefaultbin", shown}, {"typdefault", shown}});
   }
   for (const TablePtr& table : rows.Relations(catalog)) {
@@ -164,8 +163,7 @@ void FillDomainConstraints(const Catalog& catalog, Execution& x, Rows& rows) {
                 {"convalidated", Datum(!check.not_valid())},
                 {"contypid", Number(oid)},
                 {"conislocal", Datum(true)},
-                {"conbin", Text(AsOperand(ShownText(check.expression(), check.bindings(), catalog,
-                                                    *x.context()->names)))}});
+                {"conbin", Text(ShownCheck(*domain, check, x.session))}});
     }
   }
 }

@@ -8,10 +8,6 @@ namespace coterie::sql {
 
 struct SessionState;
 
-/// What pg_get_viewdef returns: a query that gives the view's rows under the view's column names,
-/// along the session's search_path.
-std::string ViewDefinition(const Table& view, SessionState& session);
-
 /// pg_rewrite.ev_action. Of PostgreSQL's node tree it has the table columns that the view's columns
 /// come from, in which PostgREST finds the relationships of views.
 std::string ViewRuleAction(const Table& view, SessionState& session);

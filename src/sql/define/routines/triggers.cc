@@ -202,7 +202,7 @@ catalog::Trigger CopyOfTrigger(catalog::Trigger trigger, const catalog::Relation
     column = MapColumn(parent, column, child);
   if (!trigger.has_bindings()) return trigger;
   for (catalog::Bindings::Name& name : *trigger.mutable_bindings()->mutable_names()) {
-    if (name.kind() != "a") continue;
+    if (name.kind() != "a" || name.oid() != parent.oid()) continue;
     name.set_oid(child.oid());
     for (std::uint32_t& column : *name.mutable_used()) column = MapColumn(parent, column, child);
   }

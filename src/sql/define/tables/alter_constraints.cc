@@ -4,9 +4,9 @@
 #include <algorithm>
 #include <utility>
 
-#include "sql/catalog/shown_text.h"
 #include "sql/define/tables/table_commands.h"
 #include "sql/guard.h"
+#include "sql/print/definitions.h"
 
 namespace coterie::sql {
 
@@ -30,8 +30,10 @@ catalog::Index* ConstraintIndexNamed(catalog::Relation* table, std::string_view 
 }
 
 void ValidateCheck(Definer& definer, catalog::Check check, TableDraft* draft) {
-  check.set_expression(
-      ShownText(check.expression(), check.bindings(), definer.current(), definer.names()));
+  if (check.has_bindings()) {
+    check.set_expression(
+        ShownCheck(std::make_shared<const Table>(draft->table), check, definer.session()));
+  }
   draft->todo.checks.push_back(ViolationOf(check, draft->table, definer.OnlyNameOf(draft->table)));
 }
 

@@ -13,6 +13,7 @@
 #include "sql/define/tables/table_commands.h"
 #include "sql/define/tables/table_placement.h"
 #include "sql/guard.h"
+#include "sql/print/definitions.h"
 
 namespace coterie::sql {
 
@@ -106,7 +107,9 @@ SqlStatus KeepBoundsAsCheck(TableDrafts& drafts, const Table& parent, const Tabl
     return Refuse("55000", "cannot detach partitions concurrently when a default partition exists");
   const CatalogNames names = definer.names();
   catalog::Check check;
-  check.set_expression(PartitionConstraintText(catalog, partition, names, {.names = &names}));
+  check.set_expression(PartitionConstraintText(
+      catalog, partition, names, {.names = &names},
+      [&](const Table& above) { return ShownPartitionKey(above, definer.session()); }));
   if (check.expression().empty() || check.expression().contains("satisfies_hash_partition("))
     return {};
   catalog::Relation& table = drafts.Open(partition.oid()).table;
