@@ -120,6 +120,11 @@ bool TypeDefiner::RecordFieldsIn(const StoredText& stored) const {
     Binder binder(session_, *stored.text, {});
     if (!stored.bind(binder, *stored.text)) return false;
   }
+  // A permanent function may return a temporary row type, on which nothing permanent may depend.
+  auto& all = *completed.mutable_names();
+  const auto is_temporary = [](const auto& name) { return name.oid() >= kFirstTemporaryOid; };
+  all.erase(std::remove_if(all.begin() + stored.bindings->names_size(), all.end(), is_temporary),
+            all.end());
   if (completed.ByteSizeLong() == stored.bindings->ByteSizeLong()) return false;
   *stored.bindings = std::move(completed);
   return true;

@@ -149,14 +149,18 @@ DefinitionPrinter::Term DefinitionPrinter::PrintCall(const Node* node) {
   return {.text = std::move(text), .form = Form::kCall};
 }
 
-std::string DefinitionPrinter::PrintAggregateOrder(const PgQuery__FuncCall& call, const ChosenFunction& function, const Terms& arguments) {
+std::string DefinitionPrinter::PrintAggregateOrder(const PgQuery__FuncCall& call,
+                                                   const ChosenFunction& function,
+                                                   const Terms& arguments) {
   std::string out;
   for (const Node* sort : COT_NODES(&call, agg_order)) {
     Term key = Settled(Print(sort->sort_by->node));
     // A key that is also an argument has the argument's cast, where that keeps the order. With
     // DISTINCT, the two must be written alike.
-    const auto at = static_cast<std::size_t>(std::ranges::find(arguments, key.text, &Term::text) - arguments.begin());
-    if (at < std::min(arguments.size(), function.types.size()) && (call.agg_distinct || key.type == type_oid::kVarchar))
+    const auto at = static_cast<std::size_t>(std::ranges::find(arguments, key.text, &Term::text) -
+                                             arguments.begin());
+    if (at < std::min(arguments.size(), function.types.size()) &&
+        (call.agg_distinct || key.type == type_oid::kVarchar))
       key = Coerced(std::move(key), function.types[at]);
     out += (out.empty() ? " ORDER BY " : ", ") + KeyText(key) + DirectionOf(*sort->sort_by);
   }

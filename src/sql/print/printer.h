@@ -195,7 +195,8 @@ class DefinitionPrinter {
   std::string FunctionName(CallSignature call, const FunctionPtr& user) const;
   /// EXTRACT, TRIM and the like; "": it is written as an ordinary call.
   std::string KeywordSyntax(std::string_view name, const ChosenFunction& function, Terms arguments);
-  std::string PrintAggregateOrder(const PgQuery__FuncCall& call, const ChosenFunction& function, const Terms& arguments);
+  std::string PrintAggregateOrder(const PgQuery__FuncCall& call, const ChosenFunction& function,
+                                  const Terms& arguments);
   std::string OpenOrderedSet(const PgQuery__FuncCall& call, Terms direct, Oid result);
 
   // windows.cc

@@ -6,7 +6,7 @@
 
 #include "sql/catalog/definitions.h"
 #include "sql/catalog/object_names.h"
-#include "sql/catalog/shown_text.h"
+#include "sql/print/definitions.h"
 #include "sql/run/execution.h"
 #include "sql/system/system_rows.h"
 #include "sql/system/system_security.h"
@@ -58,7 +58,7 @@ SqlResult<Datum> StatisticsObjectColumns(Arguments a, Execution& x) {
   *index.mutable_bindings() = statistics.bindings();
   for (const std::uint32_t column : statistics.columns()) index.add_parts()->set_column(column);
   for (const std::string& text : statistics.expressions()) index.add_parts()->set_expression(text);
-  index = ShownIndex(*table, index, names.objects(), names);
+  index = ShownIndex(table, index, x.session, {.pretty = true});
   std::string out;
   for (const catalog::IndexPart& part : index.parts())
     out += (out.empty() ? "" : ", ") + PartOf(*table, part);
