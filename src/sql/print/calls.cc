@@ -7,7 +7,7 @@
 
 #include "sql/print/printer.h"
 #include "sql/types/coercion.h"
-#include "sql/types/forms.h"
+#include "sql/types/names.h"
 
 namespace coterie::sql {
 

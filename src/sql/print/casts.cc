@@ -6,8 +6,9 @@
 
 #include "sql/catalog/collations.h"
 #include "sql/print/printer.h"
+#include "sql/types/arrays.h"
 #include "sql/types/coercion.h"
-#include "sql/types/forms.h"
+#include "sql/types/names.h"
 
 namespace coterie::sql {
 

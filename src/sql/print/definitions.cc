@@ -16,7 +16,7 @@
 #include "sql/print/printer.h"
 #include "sql/scoped_assign.h"
 #include "sql/state/binding_scope.h"
-#include "sql/types/names.h"
+#include "sql/types/texts.h"
 
 namespace coterie::sql {
 

@@ -6,10 +6,11 @@
 
 #include "sql/bind/column_name.h"
 #include "sql/guard.h"
-#include "sql/logical/expressions.h"
+#include "sql/plan/expression.h"
 #include "sql/print/printer.h"
 #include "sql/scoped_assign.h"
-#include "sql/types/forms.h"
+#include "sql/types/arrays.h"
+#include "sql/types/names.h"
 #include "sql/types/texts.h"
 
 namespace coterie::sql {

@@ -5,8 +5,9 @@
 #include <utility>
 
 #include "sql/print/printer.h"
+#include "sql/types/arrays.h"
 #include "sql/types/coercion.h"
-#include "sql/types/forms.h"
+#include "sql/types/names.h"
 
 namespace coterie::sql {
 

@@ -4,10 +4,10 @@
 #include <algorithm>
 #include <utility>
 
-#include "sql/logical/expressions.h"
+#include "sql/plan/expression.h"
 #include "sql/print/printer.h"
 #include "sql/types/extensions/extension.h"
-#include "sql/types/forms.h"
+#include "sql/types/names.h"
 
 namespace coterie::sql {
 

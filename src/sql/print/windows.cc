@@ -5,7 +5,7 @@
 #include <utility>
 
 #include "sql/print/printer.h"
-#include "sql/types/forms.h"
+#include "sql/types/names.h"
 
 namespace coterie::sql {
 

@@ -16,10 +16,18 @@ MORE_SOURCES = [path for path in sorted(DUMP.glob("more/*.sql")) if path not in 
 SOURCES = [f"--file={path}" for path in (DUMP / "source.sql", DUMP / "procedural.sql", *MORE_SOURCES)]
 PROBES = [f"--file={path}" for path in (*MORE_PROBES, DUMP / "procedural_probes.sql", DUMP / "probes.sql")]
 ROLES = "DO $$BEGIN CREATE ROLE clerk; CREATE ROLE keeper; EXCEPTION WHEN duplicate_object THEN NULL; END$$"
-# None of these prints an expression, whose text may have other casts and parentheses.
 DESCRIBE = [r"\d app.spread", r"\d app.spread_0", r"\d app.x_line", r"\d app.audit", r"\d app.reading_purchase", r"\d app.ids",
             r"\dP app.*", r"\dt app.*", r"\di app.*", r"\dT app.*", r"\da app.*", r"\df app.record", r"\dD app.code", r"\dp app.audit",
             r"\ddp", r"\dn+ app", r"\dx plpgsql", r"\sf app.record"]
+DEFINITIONS = """SELECT text FROM (
+    SELECT oid, pg_get_viewdef(oid) FROM pg_class WHERE relkind IN ('v', 'm') UNION ALL
+    SELECT oid, pg_get_constraintdef(oid) FROM pg_constraint WHERE contype IN ('c', 'x') UNION ALL
+    SELECT indexrelid, pg_get_indexdef(indexrelid) FROM pg_index WHERE indexprs IS NOT NULL OR indpred IS NOT NULL UNION ALL
+    SELECT adrelid, pg_get_expr(adbin, adrelid) FROM pg_attrdef UNION ALL
+    SELECT oid, pg_get_expr(polqual, polrelid) FROM pg_policy UNION ALL
+    SELECT oid, pg_get_triggerdef(oid) FROM pg_trigger WHERE tgqual IS NOT NULL UNION ALL
+    SELECT oid, pg_get_function_sqlbody(oid) FROM pg_proc WHERE pronamespace = 'app'::regnamespace
+) d (id, text) WHERE id >= 16384 AND text IS NOT NULL ORDER BY text"""
 DESCRIBE_WITH_EXPRESSIONS = {
     r"\d+ app.purchase": ['POLICY "own"', "Triggers:", "Disabled user triggers:", "NULLS NOT DISTINCT", "Referenced by:"],
     r"\d+ app.reading": ["Partition key: RANGE (day)", "app.a_2021 FOR VALUES FROM"],
@@ -106,7 +114,7 @@ def a_dump_of_postgresql_restores_into_coterie(demo):
 
 def psql_describes_objects_as_on_postgresql(demo):
     ours, theirs = loaded(new_coterie(demo, "described")), loaded(new_postgres("described"))
-    commands = [word for command in DESCRIBE for word in ("-c", command)]
+    commands = [word for command in (*DESCRIBE, DEFINITIONS) for word in ("-c", command)]
     got, wanted = (succeed("psql", "-XA", "-v", "ON_ERROR_STOP=1", "-d", database, *commands).splitlines() for database in (ours, theirs))
     claim(got == wanted, "the descriptions are equal", *difflib.unified_diff(wanted, got, lineterm="", n=1))
     for command, parts in DESCRIBE_WITH_EXPRESSIONS.items():
