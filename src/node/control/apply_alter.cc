@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <charconv>
 #include <string_view>
+#include <tuple>
 #include <utility>
 
 #include "access/revoke.h"
@@ -312,6 +313,8 @@ ControlOutcome RenameWithGrants(ControlData& data, const control::Setting& comma
     for (access::Grant& grant : grants) {
       if (grant.keyspace == from) grant.keyspace = to;
     }
+    std::ranges::sort(grants, {},
+                      [](const access::Grant& one) { return std::tie(one.keyspace, one.keys); });
   };
   for (auto& [name, user] : next.users) rename(user.grants);
   for (auto& [name, role] : next.roles) rename(role.grants);

@@ -40,6 +40,8 @@ class RegexParser {
   using Set = icu::UnicodeSet;
 
   static constexpr std::size_t kRangesMax = 1'000'000;
+  /// Adding to a set takes time in proportion to its size, which counts toward kRangesMax.
+  static constexpr int kRangesOfStep = 32;
   static constexpr UChar32 kLastCodePoint = 0x10ffff;
 
   static std::unexpected<SqlError> Unbalanced(std::string_view pair) {
@@ -283,6 +285,7 @@ class RegexParser {
     in_.TakeBytes(2);
     Set added = *FindClass(kNames[at / 2], dialect_);
     members->addAll(at % 2 == 0 ? added : added.complement());
+    tree_.ranges += added.getRangeCount() / kRangesOfStep;
     return true;
   }
 
@@ -326,8 +329,6 @@ class RegexParser {
   }
 
   SqlStatus ReadBracket(Set* members) {
-    // Adding to a set takes time in proportion to its size.
-    constexpr int kRangesOfStep = 64;
     const bool negated = in_.Take('^');
     do {
       COT_TRY(ReadBracketItem(members));
