@@ -7,6 +7,7 @@
 #include "sql/bind/write_binder.h"
 #include "sql/bind/write_order.h"
 #include "sql/logical/expressions.h"
+#include "sql/logical/session_effects.h"
 #include "sql/parse/columns.h"
 #include "sql/parse/fields.h"
 
@@ -270,7 +271,8 @@ SqlResult<std::shared_ptr<Insert>> WriteBinder::BindCopy(const TablePtr& table,
   if (where != nullptr) {
     COT_ASSIGN(plan->filter.emplace_back(), BindCopyFilter(table, where));
   }
-  plan->calls_writers = NeedsSingleRows(plan->defaults) || NeedsSingleRows(plan->filter);
+  plan->calls_writers = NeedsSingleRows(plan->defaults) || NeedsSingleRows(plan->filter) ||
+                        SessionEffects(plan->filter).DependsOn(SessionEffects(plan->defaults));
   return plan;
 }
 

@@ -1,8 +1,9 @@
 #include "sql/types/reals.h"
-#include "sql/types/seeded_random.h"
 
 #include <cmath>
 #include <numbers>
+
+#include "sql/types/seeded_random.h"
 
 namespace coterie::sql::functions {
 namespace {

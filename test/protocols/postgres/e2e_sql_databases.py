@@ -71,9 +71,10 @@ def a_locale_survives_copies_backups_and_dumps(demo):
 
 
 def copy_where(connection, condition):
+    rows = io.StringIO("\\N\n" + "".join(f"{i}\n" for i in range(3000)))
     with connection.cursor() as cursor:
         try:
-            cursor.copy_expert(f"COPY loaded (id) FROM STDIN WHERE {condition}", io.StringIO("\\N\n" + "".join(f"{i}\n" for i in range(3000))))
+            cursor.copy_expert(f"COPY loaded (id) FROM STDIN WHERE {condition}", rows)
         except psycopg2.Error as error:
             return error.pgcode
         return cursor.rowcount

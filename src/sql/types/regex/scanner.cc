@@ -35,7 +35,7 @@ class RegexProgram {
     WriteCallout(nullptr);
     const std::unique_ptr<pcre2_compile_context, Pcre2Deleter<pcre2_compile_context_free>> context(
         pcre2_compile_context_create(nullptr));
-    pcre2_set_parens_nest_limit(context.get(), 2 * (kRegexDepthMax + 2));
+    pcre2_set_parens_nest_limit(context.get(), 4 * (kRegexDepthMax + 2));
     constexpr std::uint32_t kOptions =
         PCRE2_UTF | PCRE2_ANCHORED | PCRE2_DOTALL | PCRE2_NO_AUTO_POSSESS | PCRE2_NO_START_OPTIMIZE;
     int error = 0;
@@ -57,8 +57,10 @@ class RegexProgram {
 
  private:
   using enum RegexNode::Kind;
+  using Branch = std::span<const RegexNode>;
 
   static constexpr std::string_view kCallout = "(?C)";
+  static constexpr int kSharedCharactersMax = 2;
 
   void WriteCallout(const RegexNode* leaf) {
     pattern_ += kCallout;
@@ -87,6 +89,33 @@ class RegexProgram {
     --open_;
   }
 
+  /// Branches share their first `shared` characters, so that a list of words has few active states.
+  void WriteAlternatives(const std::vector<Branch>& branches, int shared) {
+    if (branches.size() == 1) return WriteRepeated(branches.front(), 1, 1);
+    std::vector<std::pair<const RegexNode*, std::vector<Branch>>> groups;
+    std::map<std::pair<int, const icu::UnicodeSet*>, std::size_t> places;
+    for (const Branch branch : branches) {
+      const RegexNode* const first = branch.empty() || !backward_ ? branch.data() : &branch.back();
+      if (shared == 0 || branch.empty() || (first->kind != kCharacter && first->kind != kSet)) {
+        groups.emplace_back(nullptr, std::vector<Branch>(1, branch));
+        continue;
+      }
+      const auto [place, is_new] =
+          places.try_emplace({first->number, first->set.get()}, groups.size());
+      if (is_new) groups.emplace_back().first = first;
+      groups[place->second].second.push_back(branch.subspan(backward_ ? 0 : 1, branch.size() - 1));
+    }
+    static const RegexNode empty;
+    Open();
+    for (const auto& [first, rests] : groups) {
+      if (first != nullptr || rests.front().empty()) Write(first != nullptr ? *first : empty);
+      WriteAlternatives(rests, shared - 1);
+      pattern_ += '|';
+    }
+    pattern_.pop_back();
+    Close();
+  }
+
   void Write(const RegexNode& node) {
     if (node.children.empty() || node.is_constraint()) {
       WriteCallout(&node);
@@ -95,12 +124,10 @@ class RegexProgram {
       if (node.kind == kCharacter)
         pattern_ += fmt::format("\\x{{{:x}}}", U_IS_SURROGATE(node.number) ? 0 : node.number);
     } else if (node.kind == kAlternatives) {
-      Open();
-      for (const RegexNode& child : node.children) {
-        if (&child != node.children.data()) pattern_ += '|';
-        Write(child);
-      }
-      Close();
+      std::vector<Branch> branches;
+      branches.reserve(node.children.size());
+      for (const RegexNode& child : node.children) branches.emplace_back(child.children);
+      WriteAlternatives(branches, kSharedCharactersMax);
     } else if (node.kind == kRepeat) {
       WriteRepeated(node.children, node.min, node.max);
     } else {
