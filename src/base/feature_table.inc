@@ -134,7 +134,7 @@ COT_FEATURE(kKeyedMessageIds, 12)  // the deduplication ID of an HTTP message in
 COT_FEATURE(kPublishSequences, 12)  // Redis pub/sub messages between nodes are numbered
 COT_FEATURE(kRedisFlushall, 12)  // the setting redis_flushall
 COT_FEATURE(kSqlPartitionActions, 12)  // referential actions are disabled for each partition
-COT_FEATURE(kSqlNames, 12)  // new schemas check USAGE, and definitions have `exact_names`
+COT_FEATURE(kSqlNames, 12)  // definitions have `exact_names`, and objects `follows_path`
 COT_FEATURE(kSqlExactGrants, 12)  // a grant implies no more than it does in PostgreSQL
 COT_FEATURE(kSqlValueRecords, 12)  // indexes that record what they have computed for each row
 COT_FEATURE(kSqlKeyTypes, 12)  // B-trees compare as their operator class does

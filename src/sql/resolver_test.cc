@@ -45,6 +45,18 @@ TEST_F(NameResolution, OlderSchemasKeepTheirAccess) {
   EXPECT_EQ(As("ann", "TABLE s.t"), "42501 permission denied for schema s");
 }
 
+// Claim: a transaction with an older snapshot loses USAGE too.
+TEST_F(NameResolution, RevokedUsageReachesOlderSnapshots) {
+  Define(R"(
+      CREATE ROLE ann; CREATE SCHEMA s; CREATE TABLE s.t AS SELECT 1 AS n;
+      GRANT USAGE ON SCHEMA s TO ann; GRANT SELECT ON s.t TO ann)");
+  const auto reader = db.Connect();
+  db.Ask(*reader, "SET ROLE ann");
+  EXPECT_EQ(db.Line(*reader, "BEGIN ISOLATION LEVEL REPEATABLE READ; TABLE s.t"), "1");
+  Define("REVOKE USAGE ON SCHEMA s FROM ann");
+  EXPECT_EQ(db.Line(*reader, "TABLE s.t"), "42501 permission denied for schema s");
+}
+
 // Claim: statements respect a column's schema at once. No definition does until all nodes can, and
 // those of earlier releases keep their meaning.
 TEST_F(NameResolution, SchemasOfColumnsInDefinitionsWaitForTheUpgrade) {
@@ -62,6 +74,9 @@ TEST_F(NameResolution, SchemasOfColumnsInDefinitionsWaitForTheUpgrade) {
   testing::RewriteRelation(
       db, "v", [](catalog::Relation& view) { view.mutable_bindings()->clear_exact_names(); });
   EXPECT_EQ(db.Line("TABLE v"), "1");
+  Define("ALTER SCHEMA a RENAME TO b");
+  for (const std::string_view view : {"plain", "v"})
+    EXPECT_EQ(db.Line(db.Line(fmt::format("SELECT pg_get_viewdef('{}')", view))), "1") << view;
 }
 
 // Claim: a definition of version 11 keeps the built-in operator in IN.
@@ -102,6 +117,7 @@ TEST_F(NameResolution, RestoredDefinitionsKeepTheOperatorsOfTheirTypes) {
       CREATE EXTENSION citext; CREATE TYPE e AS ENUM ('x', 'y'); CREATE ROLE ann;
       CREATE FUNCTION yes(e, e) RETURNS bool RETURN true;
       CREATE OPERATOR = (LEFTARG = e, RIGHTARG = e, FUNCTION = yes);
+      CREATE OPERATOR + (LEFTARG = e, RIGHTARG = e, FUNCTION = yes);
       CREATE TABLE t AS SELECT 'a'::citext AS c, 'x'::e; CREATE TABLE u AS SELECT 'A'::citext AS c;
       GRANT CREATE ON SCHEMA public TO ann; SET LOCAL ROLE ann;
       CREATE OPERATOR >= (LEFTARG = e, RIGHTARG = e, FUNCTION = yes))");
@@ -111,6 +127,7 @@ TEST_F(NameResolution, RestoredDefinitionsKeepTheOperatorsOfTheirTypes) {
       SELECT NULLIF(c, 'A'), c IS DISTINCT FROM 'A', CASE c WHEN 'A' THEN 1 END, c IN ('A', 'B'),
              c BETWEEN 'A' AND 'B', c = 'A', NULLIF(e, 'y'), e BETWEEN 'y' AND 'y'
       FROM public.t JOIN public.u USING (c))");
+  EXPECT_EQ(db.Line("SELECT (c, 1) < ('A', 2), e + e FROM public.t"), "t,t");
   Define("RESET check_function_bodies");
   EXPECT_EQ(db.Line("TABLE public.v"), "NULL,f,1,t,t,f,NULL,f");
   EXPECT_EQ(db.Line("SELECT NULLIF(c, 'A') FROM public.t"), "a");

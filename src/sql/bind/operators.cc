@@ -422,6 +422,8 @@ SqlResult<ExprPtr> Binder::CompareRows(std::string_view sign, Exprs left, Exprs 
   if ((std::ranges::find(kComparisons, sign) == kComparisons.end() && !by_bytes) || left.empty()) {
     return Refuse("0A000", fmt::format("operator {} is not supported for rows", sign), location);
   }
+  // The fields' operators may be in several schemas, so a bare sign only implies them.
+  const ScopedAssign implied(operator_name_, operator_name_.size() > 1 ? operator_name_ : Nodes());
   const auto compare = [&](const ExprPtr& a, const ExprPtr& b) -> SqlResult<ExprPtr> {
     COT_ASSIGN(ExprPtr test, Operate(sign, a, b, location));
     if (test->type == type_oid::kBool) return test;
@@ -441,7 +443,9 @@ SqlResult<ExprPtr> Binder::CompareRows(std::string_view sign, Exprs left, Exprs 
   for (std::size_t i = 0; i + 1 < left.size(); ++i) {
     const ExprPtr a = let.Share(left[i]);
     const ExprPtr b = let.Share(right[i]);
-    COT_ASSIGN(ExprPtr equal, OperateByType("=", a, b, location));
+    const bool is_users = UserOperatorBinder(*this, sign, location).Applies(TypeOf(*a), TypeOf(*b));
+    COT_ASSIGN(ExprPtr equal,
+               is_users ? Operate("=", a, b, location) : OperateByType("=", a, b, location));
     cases.push_back(Expr::Make(Kind::kIsNotTrue, type_oid::kBool, {std::move(equal)}));
     COT_ASSIGN(cases.emplace_back(), compare(a, b));
   }

@@ -16,6 +16,18 @@ namespace coterie::sql {
 
 using Kind = Expr::Kind;
 
+namespace {
+
+/// Whether an inlined operator is a plain `=` that at most casts its right operand, slot 0.
+bool IsEqualityWithColumn(const Expr& test) {
+  if (test.kind != Kind::kCompare || test.comparison != Comparison::kEqual) return false;
+  const Expr* right = test.arguments[1].get();
+  if (right->kind == Kind::kCast && right->modifier < 0) right = right->arguments[0].get();
+  return right->kind == Kind::kSlot && right->place.slot == 0 && right->name.empty();
+}
+
+}  // namespace
+
 std::shared_ptr<const logical::Query> Binder::AsSubquery(logical::Query query) {
   query.id = NewPlace();
   return std::make_shared<const logical::Query>(std::move(query));
@@ -139,22 +151,23 @@ SqlResult<ExprPtr> Binder::CompareWithRows(const PgQuery__SubLink& link, ExprPtr
   }
   if (comparison > &kSigns[1])
     COT_TRY(RoutineBinder(*this).CheckStorable("ordering a row against a subquery"));
+  const ScopedAssign implied(operator_name_, operator_name_.size() > 1 ? operator_name_ : Nodes());
   const UserOperatorBinder users(*this, *comparison, link.location);
-  for (std::size_t i = 0; i < query.columns.size(); ++i) {
-    if (!users.Applies(TypeOf(*row->arguments[i]), query.columns[i].type)) continue;
-    return Refuse("0A000", "a user's operator is not supported for rows of a subquery",
-                  link.location);
-  }
   COT_TRY(
       CollationBinder(*this).ApplyToSubquery(*comparison, row->arguments, &query, link.location));
   std::vector<Oid> types;
   for (std::size_t i = 0; i < query.columns.size(); ++i) {
     ExprPtr& field = row->arguments[i];
     // The operator decides in which types a pair is compared: int4 = float4 in float8.
-    COT_ASSIGN(const ExprPtr equal,
-               OperateByType("=", field, Expr::Slot(0, query.columns[i].type), link.location));
-    if (equal->kind != Kind::kCompare && equal->kind != Kind::kCall)
-      return Refuse("0A000", "a user's = is not supported for rows of a subquery", link.location);
+    const ExprPtr column = Expr::Slot(0, query.columns[i].type);
+    const bool is_users = users.Applies(TypeOf(*field), column->type);
+    COT_ASSIGN(const ExprPtr equal, is_users ? Operate("=", field, column, link.location)
+                                             : OperateByType("=", field, column, link.location));
+    if (is_users ? *comparison != "=" || !IsEqualityWithColumn(*equal)
+                 : equal->kind != Kind::kCompare && equal->kind != Kind::kCall) {
+      return Refuse("0A000", "this user-defined operator is not supported for rows of a subquery",
+                    link.location);
+    }
     COT_ASSIGN(Oid type, Common(equal->arguments, "IN"));
     if (type == type_oid::kName) type = type_oid::kText;  // a name would cut a long text
     COT_ASSIGN(field, Coerce(equal->arguments[0], type, -1, CastContext::kImplicit));

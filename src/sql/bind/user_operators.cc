@@ -37,7 +37,10 @@ void AddOperatorsOfTypes(const CatalogNames& names, std::string_view sign, Oid l
   const Oid types[] = {left, right, BaseType(left, &names), BaseType(right, &names)};
   for (const FunctionPtr& one : names.objects().FunctionsNamed(sign)) {
     const auto has_it = [&](Oid type) { return IsOperatorOfType(*one, type, names.objects()); };
-    if (std::ranges::any_of(types, has_it)) candidates->push_back(one);
+    if (std::ranges::none_of(types, has_it)) continue;
+    if (CheckQualifier(names,
+                       {std::string(names.objects().SchemaName(one->schema())), one->name()}))
+      candidates->push_back(one);
   }
 }
 
@@ -68,7 +71,9 @@ SqlResult<FunctionPtr> UserOperatorBinder::Choose(Oid left, Oid right) const {
   if (SqlStatus allowed = CheckQualifier(names_, DottedNameOf(binder_.operator_name_)); !allowed)
     return std::unexpected(binder_.At(std::move(allowed.error()), location_));
   std::vector<FunctionPtr> candidates = FunctionsInScope(names_, RoutineKind::kOperator, name_);
-  if (rules.restores_dump && binder_.operator_name_.empty())
+  // Earlier releases dump a user's operator without its schema if built-in ones have its sign.
+  if (rules.restores_dump && name_.size() == 1 &&
+      (binder_.operator_name_.empty() || !ResolveOperator(name_.back(), left, right, &names_)))
     AddOperatorsOfTypes(names_, name_.back(), left, right, &candidates);
   if (rules.is_unbound_definition || (binder_.operates_by_type_ && !names_.of_version_11()))
     std::erase_if(candidates, [](const FunctionPtr& one) { return one->extension() == 0; });

@@ -341,7 +341,7 @@ Task<SqlStatus> Definer::CreateSchema(const PgQuery__CreateSchemaStmt* s) {
   schema.set_oid(name == "public" ? kPublic : catalog_->NewOid());
   schema.set_name(name);
   schema.set_owner(kPostgresRole);
-  schema.set_checks_usage(session_.database.host.has_feature(Feature::kSqlNames));
+  schema.set_checks_usage(!UsesLegacyGrants(session_));
   COT_CO_TRY(Store(std::move(schema)));
   if (s->n_schema_elts == 0) co_return SqlStatus();
   const std::string path = session_.settings.Get("search_path");

@@ -18,6 +18,17 @@ namespace coterie::sql {
 namespace {
 /// From 1970 to 2000, in seconds.
 constexpr std::int64_t kTimestampEpoch = 946'684'800;
+
+/// Privileges do not follow snapshots, so the newest known catalog decides.
+std::function<bool(const catalog::Schema&)> SchemaUsageTestOf(const SessionState& session) {
+  CatalogPtr newer = session.database.catalog();
+  if (session.catalog_changed || newer->version() <= session.catalog->version()) newer = nullptr;
+  return [actor = CurrentActor(session), newer = std::move(newer)](const catalog::Schema& seen) {
+    const catalog::Schema* const now =
+        newer == nullptr ? nullptr : newer->schemas().Get(seen.oid());
+    return MayUseSchema(*actor, now != nullptr ? *now : seen);
+  };
+}
 }  // namespace
 
 std::int64_t TimestampNow(runtime::World& world) {
@@ -204,7 +215,8 @@ const SessionState::Path& SessionState::PathNow() const {
   const bool own = !temporary.empty();
   const std::uint64_t stamp = PlanStamp(*this);
   const bool of_version_11 = maintains_view || !database.host.has_feature(Feature::kSqlNames);
-  const bool restores_dump = text.empty() && !settings.IsOn("check_function_bodies");
+  const bool restores_dump =
+      depth == 0 && (text.empty() || text == "\"\"") && !settings.IsOn("check_function_bodies");
   if (path_.catalog == catalog && path_.text == text && path_.temporary == own &&
       path_.user == user && path_.stamp == stamp && path_.names != nullptr &&
       path_.names->rules.of_version_11 == of_version_11 &&
@@ -215,11 +227,7 @@ const SessionState::Path& SessionState::PathNow() const {
                   .of_version_11 = of_version_11,
                   .is_unbound_definition = maintains_view,
                   .restores_dump = restores_dump};
-  if (!maintains_view) {
-    rules.may_use = [actor = CurrentActor(*this)](const catalog::Schema& schema) {
-      return MayUseSchema(*actor, schema);
-    };
-  }
+  if (!maintains_view) rules.may_use = SchemaUsageTestOf(*this);
   SchemaPath schemas = ReadSearchPath(text, user, *catalog, rules);
   auto names =
       std::make_shared<CatalogNames>(catalog, std::move(schemas.searched), std::move(rules));

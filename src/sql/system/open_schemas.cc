@@ -15,8 +15,9 @@ bool IsOpenWithoutGrant(const catalog::Schema& schema) {
 }
 
 bool NeedsGrantOfUsage(const catalog::Function& routine, const Catalog& catalog) {
-  return routine.security_definer() && routine.result() != type_oid::kTrigger &&
-         IsOpenWithoutGrant(catalog.schemas().at(routine.schema()));
+  if (!routine.security_definer() || routine.result() == type_oid::kTrigger) return false;
+  const catalog::Schema* const schema = catalog.schemas().Get(routine.schema());
+  return schema != nullptr && IsOpenWithoutGrant(*schema);
 }
 
 catalog::Acl AclOrDefault(const catalog::Security& security, AclKind kind) {
