@@ -189,7 +189,7 @@ Task<SqlResult<std::uint64_t>> Definer::InsertAll(PlanPtr rows, Oid oid) {
   const TablePtr table = catalog_->Find(oid);
   std::vector<int> columns(table->types.size());
   for (std::size_t i = 0; i < columns.size(); ++i) columns[i] = static_cast<int>(i);
-  COT_CO_ASSIGN(const auto plan, NewBinder().BindCopy(table, std::move(columns)));
+  COT_CO_ASSIGN(const auto plan, NewBinder().BindCopy(table, std::move(columns), nullptr));
   const Row none;
   Execution x({.world = session_.database.world(), .work = work_, .session = session_}, none,
               session_.MakeContext());
