@@ -119,7 +119,8 @@ RoleId Binder::RoleFor(const Table& relation, const PgQuery__RangeVar& name) con
 
 SqlStatus Binder::UseRelation(const Table& relation, const PgQuery__RangeVar& name,
                               Privileges needed) {
-  if (relation.oid() == kPgLargeObject && authority_.role == kCurrentRole)
+  if (relation.oid() == kPgLargeObject && authority_.role == kCurrentRole &&
+      context_->names->bound() == nullptr)
     return CheckAnyPrivilege(session_, relation, privilege::kSelect);
   if (relation.oid() < kFirstUserOid) return {};
   uses_[relation.oid()].Of(RoleFor(relation, name)).privileges |= needed;

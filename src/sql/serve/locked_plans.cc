@@ -84,11 +84,12 @@ Task<SqlResult<bool>> SqlSession::CatchUp(bool between_statements) {
 Task<SqlStatus> SqlSession::PlanAndLock(Statement* statement, std::vector<Oid> parameters) {
   const catalog::Bindings* const bindings = statement->bindings;
   Variables* const variables = statement->variables;
-  for (;;) {
+  for (bool has_refreshed = false;;) {
     statement->bindings = bindings;
     statement->variables = variables;
     SqlStatus bound = co_await PlanInTurns(statement, parameters);
-    if (!bound && bound.error().Is("42501") && AreRightsStale(state_)) {
+    if (!bound && bound.error().Is("42501") && AreRightsStale(state_) && !has_refreshed) {
+      has_refreshed = true;
       COT_CO_TRY(co_await RefreshRights(&state_));
       continue;
     }

@@ -207,9 +207,7 @@ class Granter {
       const bool by_owner = ActsAsOwner(before.owner()) || actor_->Owns(before.owner());
       if (!clause_.is_grant && !clause_.grant_option && by_owner) {
         RevokeKeyGrants(table, privileges);
-        // The writers of its table would otherwise keep USAGE on an older sequence.
-        if ((privileges & privilege::kUsage) != 0 && !UsesLegacyGrants(session_))
-          relation.mutable_security()->set_exact(true);
+        if ((privileges & privilege::kUsage) != 0) RevokeImpliedUsage(&relation);
       }
     }
     COT_TRY(OnColumns(*table, before, &relation));
@@ -254,6 +252,20 @@ class Granter {
       if (column.acl().items().empty()) column.clear_acl();
     }
     return {};
+  }
+
+  /// The writers of its table may use an older sequence. Only a REVOKE from PUBLIC ends that, since
+  /// it concerns them all.
+  void RevokeImpliedUsage(catalog::Relation* sequence) {
+    if (sequence->security().exact() || sequence->sequence().owner_table() == 0) return;
+    const bool ends =
+        std::ranges::count(clause_.grantees, kPublicRoleId) > 0 && !UsesLegacyGrants(session_);
+    sequence->mutable_security()->set_exact(ends);
+    changed_ = changed_ || (ends && !temporary_);
+    SqlError warning{.state = "01000"};
+    warning.message = fmt::format("INSERT or UPDATE on its table {} includes USAGE on \"{}\"",
+                                  ends ? "no longer" : "still", sequence->name());
+    session_.Notice("WARNING", std::move(warning));
   }
 
   /// Those from before format version 11 count as granted by the owner.
