@@ -340,6 +340,8 @@ TEST(OldDefinitions, KeepTheirCommonTypes) {
     db.database().host.knows_common_types = [] { return true; };
     db.Ask("INSERT INTO t VALUES (1, 0.1), (2, 0.2)");
     EXPECT_EQ(db.Line("SELECT tenth FROM t WHERE id = 1"), upgraded ? "f" : "t");
+    const std::string shown = db.Line("SELECT pg_get_expr(adbin, adrelid) FROM pg_attrdef");
+    EXPECT_EQ(db.Line("SELECT " + shown + " FROM t WHERE id = 1"), upgraded ? "f" : "t");
     EXPECT_EQ(db.Ask("INSERT INTO t VALUES (3, 0.2)").state, upgraded ? "" : "23505");
     EXPECT_EQ(db.Ask("INSERT INTO t VALUES (4, 0.3)").state, upgraded ? "" : "23514");
     EXPECT_EQ(db.Line("SELECT count(*) FROM v"), upgraded ? "0" : "1");

@@ -202,6 +202,9 @@ SqlResult<Oid> CatalogNames::Find(Oid reg_type, std::string_view text) const {
     }
   }
   SqlResult<Oid> oid = LookUp(reg_type, text);
+  // The OIDs of some built-in functions are high, and differ between releases.
+  const bool names_function = reg_type == type_oid::kRegproc || reg_type == type_oid::kRegprocedure;
+  if (oid && names_function && catalog_->FindFunction(*oid) == nullptr) return oid;
   if (binds && recorded_ != nullptr && oid && *oid >= kFirstExtensionMember &&
       std::ranges::none_of(recorded_->literals(), is_it)) {
     catalog::Bindings::Literal& literal = *recorded_->add_literals();

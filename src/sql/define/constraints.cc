@@ -128,6 +128,18 @@ std::uint32_t Definer::NumberOf(std::string_view column, const Relation& table) 
   return 0;
 }
 
+catalog::Bindings BindingsWithTable(catalog::Bindings bound, const catalog::Relation& table,
+                                    const Catalog& catalog) {
+  catalog::Bindings::Name& name = *bound.add_names();
+  name.set_kind("r");
+  name.set_oid(table.oid());
+  name.add_words(std::string(catalog.SchemaName(table.schema())));
+  name.add_words(table.name());
+  for (const catalog::Column& column : table.columns())
+    name.add_columns(column.dropped() ? "" : column.name());
+  return bound;
+}
+
 Violation ViolationOf(const catalog::Check& check, const catalog::Relation& table,
                       const std::string& name) {
   Violation out{

@@ -12,7 +12,6 @@
 #include "sql/define/type_definer.h"
 #include "sql/parse/fields.h"
 #include "sql/parse/parser.h"
-#include "sql/print/definitions.h"
 #include "sql/types/names.h"
 
 namespace coterie::sql {
@@ -76,13 +75,6 @@ std::unexpected<SqlError> RefuseTakenDomainCheck(std::string_view name,
                                                  const catalog::Domain& domain) {
   return Refuse("42710", fmt::format("constraint \"{}\" for domain \"{}\" already exists", name,
                                      domain.name()));
-}
-
-/// The name of a type that a cast can use: "character" alone would mean char(1).
-std::string CastTargetName(TypeRef type, const CatalogNames& names) {
-  if (type.type == type_oid::kBpchar) return "pg_catalog.bpchar";
-  if (ElementOf(type.type) == type_oid::kBpchar) return "pg_catalog.bpchar[]";
-  return names.TypeName(type.type);
 }
 
 }  // namespace
@@ -264,10 +256,15 @@ TypeDefiner::Done TypeDefiner::ValidateDomain(Oid domain, const catalog::Check* 
   std::erase_if(containers, [&](Oid type) { return derived.contains(type); });
   if (const std::vector<Holder> nested = HoldersOf(containers); !nested.empty())
     co_return RefuseHeld(domain, nested[0]);
-  const std::string violated =
-      check == nullptr
-          ? "value IS NOT DISTINCT FROM NULL"
-          : fmt::format("NOT ({})", ShownCheck(*catalog.FindDomain(domain), *check, session_));
+  const std::string violated = check == nullptr ? "value IS NOT DISTINCT FROM NULL"
+                                                : fmt::format("NOT ({})", check->expression());
+  catalog::Bindings bound = check == nullptr ? catalog::Bindings() : check->bindings();
+  // No schema of a user can have this name, so the check does not use it.
+  catalog::Bindings::Name& base_name = *bound.add_names();
+  base_name.set_kind("t");
+  base_name.set_oid(base.type);
+  base_name.add_words("pg_domain");
+  base_name.add_words("base");
   for (const Holder& holder : HoldersOf(derived)) {
     const Table& table = *holder.table;
     if (table.stored.unpopulated()) continue;
@@ -281,11 +278,11 @@ TypeDefiner::Done TypeDefiner::ValidateDomain(Oid domain, const catalog::Check* 
       error.table = table.name();
       error.column = column;
       todo.checks.push_back(
-          {.query =
-               fmt::format("SELECT 1 FROM (SELECT {}::{} AS value FROM ONLY {}) v WHERE {} LIMIT 1",
-                           Quoted(column), CastTargetName(base, names),
-                           definer_.NameOf(table.stored), violated),
-           .error = std::move(error)});
+          {.query = fmt::format("SELECT 1 FROM (SELECT {}::pg_domain.base AS value FROM ONLY {}) v "
+                                "WHERE {} LIMIT 1",
+                                Quoted(column), definer_.NameOf(table.stored), violated),
+           .error = std::move(error),
+           .bindings = BindingsWithTable(bound, table.stored, catalog)});
     }
     catalog::Relation changed = table.stored;
     changed.set_type_revision(changed.type_revision() + 1);

@@ -232,7 +232,8 @@ Task<SqlStatus> Definer::Verify(const std::vector<Violation>* checks) {
   for (const Violation& check : *checks) {
     Execution x({.world = session_.database.world(), .work = work_, .session = session_}, none,
                 session_.MakeContext());
-    COT_CO_ASSIGN(const bool broken, co_await RunInner(&x, check.query, {}, {}));
+    const catalog::Bindings* const bound = check.bindings ? &*check.bindings : nullptr;
+    COT_CO_ASSIGN(const bool broken, co_await RunInner(&x, check.query, {}, {}, bound));
     if (broken) co_return std::unexpected(check.error);
   }
   co_return SqlStatus();

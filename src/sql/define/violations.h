@@ -1,5 +1,6 @@
 #pragma once
 
+#include <optional>
 #include <string>
 
 #include "coterie/sql.pb.h"
@@ -12,7 +13,12 @@ namespace coterie::sql {
 struct Violation {
   std::string query;  ///< gives a row if one does
   SqlError error;
+  std::optional<catalog::Bindings> bindings{};  ///< of the query; nullopt: search_path decides
 };
+
+/// Those of a stored check, for a query that also names `table` with its schema.
+catalog::Bindings BindingsWithTable(catalog::Bindings bound, const catalog::Relation& table,
+                                    const Catalog& catalog);
 
 /// `name`: the table's, with its schema, quoted.
 Violation ViolationOf(const catalog::Check& check, const catalog::Relation& table,

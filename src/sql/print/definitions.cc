@@ -13,6 +13,7 @@
 #include "sql/catalog/definitions.h"
 #include "sql/catalog/inferred_bindings.h"
 #include "sql/guard.h"
+#include "sql/parse/fields.h"
 #include "sql/print/printer.h"
 #include "sql/scoped_assign.h"
 #include "sql/state/binding_scope.h"
@@ -120,19 +121,22 @@ std::optional<std::string> TryPrintQuery(const Table& view, SessionState& sessio
 
 /// `type` 0: the expression has its own.
 std::string ShownOverRow(const TablePtr& table, const std::string& text, Oid type,
-                         const catalog::Bindings& bound, SessionState& session, PrintStyle style) {
-  return RunPrintJob(
-      {.text = text,
-       .bindings = &bound,
-       .style = style,
-       .bind = [&](Binder& binder,
-                   const Node*) { return binder.BindOver(table, text, type).has_value(); },
-       .print =
-           [&](DefinitionPrinter& printer) {
-             printer.AddTable(table, table->name());
-             return printer.Expression({type});
-           }},
-      session);
+                         const catalog::Bindings& bound, SessionState& session, PrintStyle style,
+                         bool common_types) {
+  return RunPrintJob({.text = text,
+                      .bindings = &bound,
+                      .style = style,
+                      .bind =
+                          [&](Binder& binder, const Node*) {
+                            return binder.BindOver(table, text, type, -1, common_types).has_value();
+                          },
+                      .print =
+                          [&](DefinitionPrinter& printer) {
+                            printer.AddTable(table, table->name());
+                            printer.SetCommonTypes(common_types);
+                            return printer.Expression({type});
+                          }},
+                     session);
 }
 
 /// An expression without columns, which is assigned to `type`.
@@ -226,7 +230,8 @@ std::string ShownDefault(const TablePtr& table, const catalog::Column& column,
   }
   const std::string& text = column.default_text();
   const catalog::Bindings bound = BindingsToPrint(column, text, table->stored.schema(), session);
-  if (column.generated()) return ShownOverRow(table, text, column.type(), bound, session, {});
+  if (column.generated())
+    return ShownOverRow(table, text, column.type(), bound, session, {}, column.common_types());
   return ShownAssignedValue(text, {column.type(), column.modifier()}, bound, session, {});
 }
 
@@ -239,8 +244,8 @@ std::string ShownCheck(const TablePtr& table, const catalog::Check& check, Sessi
                        PrintStyle style) {
   const std::string& text = check.expression();
   return ShownOverRow(table, text, type_oid::kBool,
-                      BindingsToPrint(check, text, table->stored.schema(), session), session,
-                      style);
+                      BindingsToPrint(check, text, table->stored.schema(), session), session, style,
+                      check.common_types());
 }
 
 std::string ShownCheck(const catalog::Domain& domain, const catalog::Check& check,
@@ -283,19 +288,13 @@ std::string ShownCondition(const TablePtr& table, const catalog::Trigger& trigge
                      session);
 }
 
-std::string ShownExpression(const TablePtr& table, const std::string& text,
-                            const catalog::Bindings& bound, SessionState& session,
-                            PrintStyle style) {
-  return ShownOverRow(table, text, 0, bound, session, style);
-}
-
 catalog::Index ShownIndex(const TablePtr& table, catalog::Index index, SessionState& session,
                           PrintStyle style) {
   const auto shown = [&](const std::string& text, Oid type) {
     if (text.empty()) return text;
     return ShownOverRow(table, text, type,
                         BindingsToPrint(index, text, table->stored.schema(), session), session,
-                        style);
+                        style, index.common_types());
   };
   index.set_predicate(shown(PredicateOf(index), type_oid::kBool));
   for (catalog::IndexPart& part : *index.mutable_parts())
@@ -307,8 +306,8 @@ catalog::PartitionKey ShownPartitionKey(const Table& table, SessionState& sessio
   catalog::PartitionKey key = table.stored.partition_key();
   for (catalog::IndexPart& part : *key.mutable_parts()) {
     if (part.column() != 0) continue;
-    part.set_expression(ShownExpression(std::make_shared<const Table>(table.stored),
-                                        part.expression(), key.bindings(), session));
+    part.set_expression(ShownOverRow(std::make_shared<const Table>(table.stored), part.expression(),
+                                     0, key.bindings(), session, {}, /*common_types=*/true));
   }
   return key;
 }
@@ -347,7 +346,9 @@ catalog::Function ShownFunction(catalog::Function function, SessionState& sessio
 std::string PrettyExpressions(const std::string& text, const TablePtr& table,
                               SessionState& session) {
   const SqlResult<Parsed> list = Parse("SELECT " + text);
-  if (!list || list->statement->node_case != COT_NODE(SELECT_STMT)) return text;
+  if (!list || list->statement->node_case != COT_NODE(SELECT_STMT) ||
+      !CheckQueryFields(*list->statement))
+    return text;
   std::string out;
   for (const Node* target : COT_NODES(list->statement->select_stmt, target_list)) {
     const SqlResult<std::string> one = TextOfExpression(target->res_target->val);

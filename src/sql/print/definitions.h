@@ -35,10 +35,6 @@ std::string ShownPolicy(const TablePtr& table, const catalog::PolicyExpression& 
                         SessionState& session);
 std::string ShownCondition(const TablePtr& table, const catalog::Trigger& trigger,
                            SessionState& session, PrintStyle style);
-/// Any other expression over a row of the table.
-std::string ShownExpression(const TablePtr& table, const std::string& text,
-                            const catalog::Bindings& bound, SessionState& session,
-                            PrintStyle style = {});
 
 // These return a copy with all its texts replaced.
 

@@ -145,6 +145,7 @@ RangeEntry* RangeTable::AddJoin(const Node* node, const BindTrace& trace,
   RangeEntry& entry = entries_.emplace_back(node);
   entry.has_alias = join.alias != nullptr;
   if (entry.has_alias) entry.written = join.alias->aliasname;
+  if (join.join_using_alias != nullptr) using_aliases_.insert(join.join_using_alias->aliasname);
   entry.left = left;
   entry.right = right;
   const auto find = [](RangeEntry* side, std::string_view name) {
@@ -207,8 +208,11 @@ void RangeTable::ChooseNames() {
   for (RangeEntry& entry : entries_) {
     if (entry.written.empty()) continue;
     const bool follows_relation = entry.relation != nullptr && !entry.has_alias;
-    entry.shown =
-        FirstFreeAlias(follows_relation ? entry.relation->name() : entry.written, is_taken);
+    // The alias of a USING clause stays as it is, so a new name must avoid it.
+    entry.shown = FirstFreeAlias(
+        follows_relation ? entry.relation->name() : entry.written, [&](const std::string& name) {
+          return is_taken(name) || (name != entry.written && using_aliases_.contains(name));
+        });
     taken_.insert(entry.shown);
     // The target of a write cannot have column aliases.
     if (entry.node == nullptr && unique_in_query) unqualified_.merge(ShownColumnNames(entry));

@@ -81,6 +81,7 @@ class RangeTable {
   std::deque<RangeEntry> entries_;
   std::vector<RangeEntry*> from_;
   std::set<std::string> taken_;
+  std::set<std::string> using_aliases_;
   std::set<std::string> unqualified_;  // merged columns that are printed without a table's name
 };
 

@@ -10,6 +10,7 @@
 #include "sql/run/scan/statement_snapshot.h"
 #include "sql/run/write/after_events.h"
 #include "sql/scoped_assign.h"
+#include "sql/state/binding_scope.h"
 #include "sql/state/session_state.h"
 #include "sql/state/work.h"
 
@@ -20,21 +21,23 @@ using runtime::Task;
 namespace {
 
 Task<SqlResult<PlanVariantPtr>> PlanOf(SessionState* session, std::string text,
-                                       std::vector<Oid> types, const Row* parameters) {
+                                       std::vector<Oid> types, const Row* parameters,
+                                       const catalog::Bindings* bindings = nullptr) {
   if (session->inner_catalog != session->catalog) {
     session->inner_plans.clear();
     session->inner_catalog = session->catalog;
   }
   std::string key = text;
   for (const Oid type : types) key += "," + std::to_string(type);
-  std::shared_ptr<PlanVariants> plans = session->inner_plans[key];
+  std::shared_ptr<PlanVariants> plans = bindings == nullptr ? session->inner_plans[key] : nullptr;
   if (plans == nullptr) {
     COT_CO_ASSIGN(const Parsed parsed, Parse(text));
+    const BindingScope scope(*session, bindings);
     Binder binder(*session, text, std::move(types));
     binder.BypassSecurity();
     COT_CO_ASSIGN(const Query query, binder.BindStatement(parsed.statement));
     plans = std::make_shared<PlanVariants>(query, binder.column_ids(), /*text_bytes=*/0);
-    session->inner_plans[key] = plans;
+    if (bindings == nullptr) session->inner_plans[key] = plans;
   }
   co_return co_await plans->Choose(session, parameters);
 }
@@ -42,9 +45,10 @@ Task<SqlResult<PlanVariantPtr>> PlanOf(SessionState* session, std::string text,
 }  // namespace
 
 Task<SqlResult<bool>> RunInner(Execution* around, std::string text, std::vector<Oid> types,
-                               Row parameters) {
-  COT_CO_ASSIGN(const PlanVariantPtr variant,
-                co_await PlanOf(&around->session, std::move(text), std::move(types), &parameters));
+                               Row parameters, const catalog::Bindings* bindings) {
+  COT_CO_ASSIGN(
+      const PlanVariantPtr variant,
+      co_await PlanOf(&around->session, std::move(text), std::move(types), &parameters, bindings));
   Execution x({.world = around->world, .work = around->work, .session = around->session},
               parameters, around->context());
   x.after_events = around->after_events;

@@ -6,7 +6,6 @@
 
 #include "sql/define/tables/table_commands.h"
 #include "sql/guard.h"
-#include "sql/print/definitions.h"
 
 namespace coterie::sql {
 
@@ -29,12 +28,11 @@ catalog::Index* ConstraintIndexNamed(catalog::Relation* table, std::string_view 
   return index != nullptr && index->constraint() ? index : nullptr;
 }
 
-void ValidateCheck(Definer& definer, catalog::Check check, TableDraft* draft) {
-  if (check.has_bindings()) {
-    check.set_expression(
-        ShownCheck(std::make_shared<const Table>(draft->table), check, definer.session()));
-  }
-  draft->todo.checks.push_back(ViolationOf(check, draft->table, definer.OnlyNameOf(draft->table)));
+void ValidateCheck(Definer& definer, const catalog::Check& check, TableDraft* draft) {
+  Violation violation = ViolationOf(check, draft->table, definer.OnlyNameOf(draft->table));
+  if (check.has_bindings())
+    violation.bindings = BindingsWithTable(check.bindings(), draft->table, definer.current());
+  draft->todo.checks.push_back(std::move(violation));
 }
 
 SqlStatus PassOnCheck(TableDrafts& drafts, Oid parent, const catalog::Check& check) {
