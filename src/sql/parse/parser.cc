@@ -109,13 +109,24 @@ class BareTree {
       if (entry.message->descriptor != &pg_query__node__descriptor) continue;
       Node& node = *reinterpret_cast<Node*>(entry.message);
       if (IsOperation(node) && entry.parent != &pg_query__res_target__descriptor) Enclose(&node);
+      AddPlaceholders(node);
       if (node.node_case == COT_NODE(A_INDIRECTION)) Enclose(node.a_indirection->arg);
       // It would write 't'::boolean as true.
       if (node.node_case == COT_NODE(TYPE_CAST) &&
-          LastWord(COT_NODES(node.type_cast->type_name, names)) == "bool") {
+          LastWord(COT_NODES(node.type_cast->type_name, names)) == "bool" &&
+          node.type_cast->arg->node_case != COT_NODE(A_EXPR)) {
         Enclose(node.type_cast->arg);
       }
     }
+  }
+
+  /// Removes what MakeExplicit has added only to steer the deparser.
+  static std::string WithoutPlaceholders(std::string text) {
+    for (const std::string_view added : {" + \"\1\"", "\"\1\""}) {
+      for (std::size_t at = 0; (at = text.find(added, at)) != std::string::npos;)
+        text.erase(at, added.size());
+    }
+    return text;
   }
 
  private:
@@ -158,6 +169,27 @@ class BareTree {
     }
   }
 
+  // The deparser omits the blank in `OF t NOWAIT` unless t has an alias. It writes a cast in FROM
+  // with ::, which is not allowed there, unless the operand is an operation.
+  void AddPlaceholders(const Node& node) {
+    if (node.node_case == COT_NODE(LOCKING_CLAUSE) && node.locking_clause->n_locked_rels > 0) {
+      COT_NODES(node.locking_clause, locked_rels).back()->range_var->alias =
+          NewPlaceholders().from_clause[0]->range_var->alias;
+    }
+    if (node.node_case != COT_NODE(RANGE_FUNCTION)) return;
+    for (const Node* item : COT_NODES(node.range_function, functions)) {
+      const Node* const call = item->list->items[0];
+      if (call->node_case != COT_NODE(TYPE_CAST)) continue;
+      Node* const sum = NewPlaceholders().where_clause;
+      sum->a_expr->lexpr = std::exchange(call->type_cast->arg, sum);
+    }
+  }
+
+  const PgQuery__SelectStmt& NewPlaceholders() {
+    placeholders_.push_back(Parse("SELECT FROM t \"\1\" WHERE 0 + \"\1\"").value());
+    return *placeholders_.back().statement->select_stmt;
+  }
+
   // A row of one field without the word ROW is written as parentheses, and read back as the field.
   void Enclose(Node* node) {
     Enclosure& one = enclosures_.emplace_back(Enclosure{.inner = *node});
@@ -173,6 +205,7 @@ class BareTree {
   std::vector<Entry> messages_;  // breadth first
   std::deque<Enclosure> enclosures_;
   std::deque<std::string> names_;
+  std::vector<Parsed> placeholders_;
 };
 
 /// Makes a statement that is a SELECT INTO, or prepares one, a CREATE TABLE AS.
@@ -254,7 +287,8 @@ SqlResult<std::string> TextOfStatement(const Node* statement) {
   const std::string packed = PackedNode(tree.root());
   if (auto text = Deparse(&tree.root()); ParsesTo(text, packed)) return text;
   tree.MakeExplicit();
-  if (auto text = Deparse(&tree.root()); ParsesTo(text, packed)) return text;
+  std::string text = BareTree::WithoutPlaceholders(Deparse(&tree.root()).value_or(""));
+  if (ParsesTo(text, packed)) return text;
   return Refuse("0A000", "this form of query or expression is not supported in a definition");
 }
 
