@@ -96,7 +96,7 @@ std::string DefinitionPrinter::PrintRelation(const RangeEntry& entry, const PgQu
 
 std::string DefinitionPrinter::PrintJoin(RangeEntry& entry) {
   const PgQuery__JoinExpr& join = *entry.node->join_expr;
-  const ScopedAssign open(entry.is_open, true);
+  const ScopedAssign inside(entry.is_open, true);
   std::string out = PrintEntry(*entry.left);
   out += Clause(JoinKeywordOf(join, entry.merged > 0 || join.quals != nullptr), kItemIndent);
   const bool encloses_right =
