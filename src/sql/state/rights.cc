@@ -249,7 +249,9 @@ const Catalog* NewerCatalogFor(const SessionState& session, Oid entry) {
 
 bool HasNewPolicies(const SessionState& session, const Catalog& newest, Oid relation) {
   const TablePtr then = session.catalog->Find(relation), now = newest.Find(relation);
-  return then != nullptr && now != nullptr &&
+  if (then == nullptr || now == nullptr) return false;
+  // A view's query limits its readers as a policy does.
+  return (now->kind() == 'v' && then != now) ||
          !ArePoliciesEqualFor(*CurrentActor(session), *then, *now);
 }
 

@@ -130,6 +130,14 @@ def rules_without_effect_are_refused(demo):
         expect(one, "SET ROLE reader", "CREATE TABLE own ()")
 
 
+def a_replaced_view_reaches_older_snapshots(demo):
+    with session(demo) as admin, session(demo) as reader:
+        expect(admin, "CREATE TABLE base AS VALUES (1), (2); CREATE VIEW part AS TABLE base; CREATE TABLE first ()")
+        expect(reader, "BEGIN ISOLATION LEVEL REPEATABLE READ; TABLE first")
+        expect(admin, "CREATE OR REPLACE VIEW part AS SELECT * FROM base WHERE column1 > 1", "INSERT INTO base VALUES (3)")
+        expect(reader, ("TABLE part", [(2,)]), "COMMIT")
+
+
 def read_only_is_enforced(demo):
     with session(demo) as one:
         expect(one, "CREATE TABLE kept (n int)", ("SET TRANSACTION READ ONLY; INSERT INTO kept VALUES (1)", "25006"), "BEGIN READ ONLY",
@@ -139,4 +147,4 @@ def read_only_is_enforced(demo):
 
 if __name__ == "__main__":
     main(each_grant_allows_its_statements, sequence_privileges_are_separate, rules_without_effect_are_refused, read_only_is_enforced,
-         cluster=SqlCluster(nodes=1))
+         a_replaced_view_reaches_older_snapshots, cluster=SqlCluster(nodes=1))
