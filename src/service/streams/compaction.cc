@@ -4,6 +4,7 @@
 #include <algorithm>
 #include <cmath>
 #include <deque>
+#include <functional>
 #include <limits>
 #include <utility>
 
@@ -25,6 +26,14 @@ using streams::Request;
 namespace {
 constexpr Duration kWithin = 5s;
 constexpr Knob kBytesInTurn("stream_compaction_bytes", 256u << 10, 256);
+
+/// Ages count from the append: a record's own timestamp is whatever its producer chose.
+Result<std::int64_t> EndOfOlderRecords(const streams::Store* store,
+                                       const PartitionRecord* partition, std::uint64_t now_ms,
+                                       std::int64_t age_ms) {
+  const std::uint64_t since_ms = now_ms - std::min(now_ms, static_cast<std::uint64_t>(age_ms));
+  return store->OffsetToKeep(*partition, since_ms, std::numeric_limits<std::uint64_t>::max());
+}
 
 Request Replacement(const std::string& partition, const streams::BatchHead& of, std::string batch) {
   Request request;
@@ -122,12 +131,7 @@ runtime::Task<Status> StreamKeyspaces::Compact(Chore* chore, ShardId shard, std:
       catalog_.FindId(streams::layout::ParsePartitionName(name).stream());
   if (stream == nullptr) co_return Ok();
   const streams::Limits limits = stream->limits;
-  // Ages count from the append: a record's own timestamp is whatever its producer chose.
-  const auto end_of_older = [&](std::int64_t age_ms) {
-    const std::uint64_t since_ms = now_ms - std::min(now_ms, static_cast<std::uint64_t>(age_ms));
-    return here->store().OffsetToKeep(partition, since_ms,
-                                      std::numeric_limits<std::uint64_t>::max());
-  };
+  const auto end_of_older = std::bind_front(EndOfOlderRecords, &here->store(), &partition, now_ms);
   const std::int64_t first = std::max(before.next, partition.start());
   COT_CO_ASSIGN(std::int64_t old, end_of_older(limits.compaction_lag_min_ms));
   old = std::min(old, streams::StableOf(partition));
@@ -167,18 +171,17 @@ runtime::Task<Status> StreamKeyspaces::Compact(Chore* chore, ShardId shard, std:
       co_return true;
     }
     const auto kept = streams::ReadHead(*rest);
-    const auto removed = static_cast<std::uint64_t>(head.records - (kept ? kept->records : 0));
     COT_CO_TRY(co_await AskHere(shard, Replacement(name, head, std::move(*rest)),
                                 host_.world.Now() + kWithin));
-    chore->done += removed;
+    chore->done += static_cast<std::uint64_t>(head.records - (kept ? kept->records : 0));
     co_return true;
   };
   COT_CO_TRY(co_await ForEachBatch(chore, shard, name, 0, end, clean));
   // What was too young counts toward the next pass.
   const std::uint64_t done =
       std::min(fresh - 1, static_cast<std::uint64_t>(fresh_bytes_before(end)));
-  compacted_[name] = {end >= last || fresh == 0 ? written : before.written + done, end, more,
-                      resume};
+  const bool complete = end >= last || fresh == 0;
+  compacted_[name] = {complete ? written : before.written + done, end, more, resume};
   co_return Ok();
 }
 
