@@ -86,11 +86,10 @@ ExprPtr WithSortKeyElements(ExprPtr call, const CollationRules& rules) {
   return call;
 }
 
-ExprPtr CollatedChoice(const Expr& choice, const CollationRules& rules) {
+ExprPtr CollatedChoice(const Expr& choice, bool greatest, const CollationRules& rules) {
   std::vector<ExprPtr> arguments = choice.arguments;
   arguments.push_back(Expr::Constant(type_oid::kBool, Datum(rules.nondeterministic)));
   arguments.push_back(LocaleArgument(rules.locale));
-  const bool greatest = choice.kind == Expr::Kind::kGreatest;
   ExprPtr out = InternalCall(greatest ? kCollatedGreatest : kCollatedLeast, choice.type,
                              std::move(arguments));
   out->modifier = choice.modifier;
@@ -114,9 +113,13 @@ SqlResult<ExprPtr> CollatedCall(ExprPtr call, const CollationRules& rules) {
   }
   if (!rules.is_icu) return call;
   if (call->kind == Expr::Kind::kGreatest || call->kind == Expr::Kind::kLeast)
-    return CollatedChoice(*call, rules);
-  if (effect == kNone) return call;
+    return CollatedChoice(*call, call->kind == Expr::Kind::kGreatest, rules);
+  if (call->call.function == nullptr) return call;
   const std::string_view name = call->call.function->name;
+  // The transition functions of citext's max and min.
+  if (rules.oid == kDefaultCollation && (name == "citext_larger" || name == "citext_smaller"))
+    return CollatedChoice(*call, name == "citext_larger", rules);
+  if (effect == kNone) return call;
   if (effect == kLetterCase) {
     const Function& mapping = name == "lower"   ? kCollatedLower
                               : name == "upper" ? kCollatedUpper

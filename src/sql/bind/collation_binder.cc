@@ -11,6 +11,7 @@
 #include "sql/bind/text_rules.h"
 #include "sql/guard.h"
 #include "sql/parse/fields.h"
+#include "sql/types/collation/citext_order.h"
 #include "sql/types/collation/collated.h"
 #include "sql/types/names.h"
 
@@ -194,7 +195,7 @@ SqlResult<Oid> CollationBinder::KeyCollation(const Expr& value, Use use) const {
   if (collation == 0) return 0;
   COT_ASSIGN(const CollationRules rules, RulesOf(collation));
   if (!NeedsSortKeys(rules, use)) return 0;
-  if (!HasSortKeys(value.type)) return RefuseIcuFor(value.type);
+  if (!HasSortKeysIn(collation, value.type)) return RefuseIcuFor(value.type);
   return collation;
 }
 
@@ -215,7 +216,7 @@ SqlResult<ExprPtr> CollationBinder::ApplyToComparison(ExprPtr e, std::string_vie
   if (!NeedsSortKeys(rules, UseOfSign(sign))) return e;
   const bool quantified = e->kind == Expr::Kind::kAny || e->kind == Expr::Kind::kAll;
   for (ExprPtr& operand : e->arguments) {
-    if (!HasSortKeys(operand->type)) return RefuseIcuFor(operand->type);
+    if (!HasSortKeysIn(rules.oid, operand->type)) return RefuseIcuFor(operand->type);
     operand = MakeSortKey(std::move(operand), rules.locale, rules.nondeterministic);
   }
   if (!quantified) e->kind = Expr::Kind::kCompare;

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "sql/types/collation/builtin.h"
+#include "sql/types/collation/citext_order.h"
 #include "sql/types/collation/collated.h"
 
 namespace coterie::sql {
@@ -29,7 +30,9 @@ ExprPtr WithCollation(ExprPtr value, Derivation collation) {
 }
 
 Oid EffectiveCollation(Derivation derived, const Expr& first, const Expr& last) {
-  if (derived.oid != 0 || !IsCollatable(first.type) || !HasSortKeys(first.type)) return derived.oid;
+  if (derived.oid != 0 || !IsCollatable(first.type) ||
+      !HasSortKeysIn(kDefaultCollation, first.type))
+    return derived.oid;
   if (derived.strength == Derivation::Strength::kExplicit) return kDefaultCollation;
   for (const Expr* operand : {&first, &last}) {
     while (operand->type != type_oid::kName && operand->kind == Expr::Kind::kCast)

@@ -66,6 +66,9 @@ def a_locale_survives_copies_backups_and_dumps(demo):
         expect_in(demo, name, ("SELECT w FROM word WHERE w > 'b' ORDER BY w", [("B",), ("ç",), ("D",)]),
                   ('SELECT max(w), max(w COLLATE "C"), greatest(1, 2) FROM word', [("D", "ç", 2)]),
                   ("SELECT upper('i'), 'E' > ALL (TABLE word), 'a'::name < 'B'", [("İ", True, False)]))
+    expect_in(demo, "copied", "CREATE EXTENSION citext", "CREATE TABLE loose (w citext UNIQUE); INSERT INTO loose TABLE word",
+              ("SELECT w FROM loose WHERE w > 'b' AND w < 'e' ORDER BY w", [("ç",), ("D",)]), ("SELECT max(w) FROM loose", [("D",)]),
+              ("SELECT w FROM loose WHERE w = 'Ç'", [("ç",)]), ("CREATE TABLE ranged (w citext) PARTITION BY RANGE (w)", "0A000"))
     dump = run("pg_dump", *demo.at("n1"), "--create", "restored")
     claim(dump.code == 0 and "ICU_LOCALE = 'tr'" in dump.out, "a dump has the locale", dump)
 

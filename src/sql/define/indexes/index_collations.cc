@@ -46,7 +46,9 @@ SqlStatus CollateIndexPart(const Definer& definer, const catalog::Index& index, 
   const OperatorClass* const used = FindOperatorClass(part->operator_class());
   const bool for_patterns = used != nullptr && used->name.ends_with("_pattern_ops");
   // A primary key stays in byte order, so that the rows do not depend on the version of ICU.
-  COT_TRY(CollatePart(definer, value, !for_patterns && !index.primary(), part));
+  const bool ordered =
+      !for_patterns && !index.primary() && IsCollatable(value.type) && HasSortKeys(value.type);
+  COT_TRY(CollatePart(definer, value, ordered, part));
   if (for_patterns && IsNondeterministicPart(*part)) {
     return Refuse("0A000",
                   fmt::format("nondeterministic collations are not supported for operator class "
@@ -132,7 +134,7 @@ SqlStatus CollatePart(const Definer& definer, const Expr& value, bool ordered,
   const Derivation named{.oid = part->collation(), .strength = Derivation::Strength::kExplicit};
   const Oid collation =
       EffectiveCollation(part->names_collation() ? named : DerivationOf(value), value, value);
-  if (collation == 0) return {};
+  if (collation == 0 || (collation == kDefaultCollation && !ordered)) return {};
   COT_ASSIGN(const CollationRules rules, RulesOfCollation(definer.current(), collation));
   if (rules.is_icu && !HasSortKeys(value.type)) {
     return Refuse("0A000", fmt::format("ICU collations are not supported for type {}",

@@ -5,7 +5,9 @@
 #include "base/status.h"
 #include "sql/types/accumulators.h"
 #include "sql/types/collation/icu.h"
+#include "sql/types/extensions/extension.h"
 #include "sql/types/forms.h"
+#include "sql/types/letter_case.h"
 #include "sql/types/names.h"
 #include "sql/types/value_parts.h"
 
@@ -125,8 +127,11 @@ Oid SortKeyType(Oid type) {
 SqlResult<Datum> SortKeyOf(Oid type, const Datum& value, std::string_view locale,
                            bool nondeterministic) {
   const bool padded = type != type_oid::kText && TextTypeWithin(type) == type_oid::kBpchar;
+  const bool folds = type != type_oid::kText && TextTypeWithin(type) == type_oid::kCitext;
   return MapTexts(value, type_oid::kBytea, [&](std::string_view text) {
     if (padded) text = WithoutBlanks(text);
+    const std::string lower = folds ? UnicodeLower(text) : "";
+    if (folds) text = lower;
     SqlResult<std::string> key = IcuSortKey(locale, text, kSortKeyBytesMax);
     if (key && !nondeterministic) key->append(text);
     return key;
