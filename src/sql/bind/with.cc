@@ -59,6 +59,8 @@ SqlStatus AddAfterItsInputs(std::string_view name, QueriesByName* left,
 SqlStatus CheckRecursiveTypes(std::string_view name, const std::vector<Oid>& types,
                               const std::vector<Column>& step, const CatalogNames& names,
                               bool lenient) {
+  if (step.size() != types.size())
+    return Refuse("42601", "each UNION query must have the same number of columns");
   for (std::size_t i = 0; i < types.size(); ++i) {
     const bool casts = CanCast(step[i].type, types[i], CastContext::kImplicit);
     if (casts && (lenient || IsComposite(types[i]) || types[i] == type_oid::kRecordArray)) continue;
@@ -345,13 +347,10 @@ SqlResult<SharedName> Binder::BindRecursive(const PgQuery__CommonTableExpr& quer
                   "ORDER BY, LIMIT and FOR UPDATE in a recursive query are not implemented",
                   query.location);
   }
-  if (next.columns.size() != out.columns.size()) {
-    return Refuse("42601", "each UNION query must have the same number of columns");
-  }
+  COT_TRY(CheckRecursiveTypes(out.name, types, next.columns, *context_->names, IsStoredText()));
   for (const Oid type : types) {
     if (!select.all) COT_TRY(EqualityOf(0, type));
   }
-  COT_TRY(CheckRecursiveTypes(out.name, types, next.columns, *context_->names, IsStoredText()));
   COT_TRY(CheckRecursiveCollations(CollationBinder(*this), out, next, select.all == 0));
   COT_ASSIGN(next, CoerceQuery(std::move(next), types, CastContext::kImplicit));
   if (extends) COT_TRY(clauses.ExtendStep(&next));
