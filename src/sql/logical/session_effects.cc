@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "sql/expr/routine_call.h"
+#include "sql/expr/type_checks.h"
 
 namespace coterie::sql {
 
@@ -45,6 +46,8 @@ void SessionEffects::Add(std::span<const ExprPtr> expressions) {
       Add(*e->routine->function);
     } else if (e->session != nullptr) {
       AddBuiltInCall(*e);
+    } else if (e->checks != nullptr) {
+      for (const TypeChecks::Constraint& one : e->checks->constraints) Add(one.holds);
     } else if (e->query != nullptr) {
       Add(*e->query->root);
     }
