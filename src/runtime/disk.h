@@ -6,6 +6,7 @@
 #include <string_view>
 #include <vector>
 
+#include "base/buffer.h"
 #include "base/status.h"
 #include "runtime/task.h"
 
@@ -25,12 +26,21 @@ class File {
   /// fdatasync: all writes that ended before it are durable when it answers. After an error nothing
   /// about the unsynced writes is known and a later success proves nothing: crash and recover.
   virtual Task<Status> Sync() = 0;
-  /// Write then Sync in one trip: the write-ahead log's only call per batch.
+  /// Write then Sync in one trip.
   virtual Task<Status> WriteAndSync(std::uint64_t offset, std::string data) = 0;
   virtual Task<Status> Truncate(std::uint64_t size) = 0;
   /// Reserves space for [0, size) and makes the file at least that long; what is new is zero.
   virtual Task<Status> Preallocate(std::uint64_t size) = 0;
   virtual Task<Result<std::uint64_t>> Size() = 0;
+
+  // The same operations without a copy. Each owns its memory, because it can outlive the frame that
+  // awaits it. The defaults copy, and call the functions above.
+
+  /// Appends what Read would return to `into`, and returns that. It reserves all of `size` first.
+  virtual Task<Result<MutableBuffer>> ReadInto(std::uint64_t offset, std::size_t size,
+                                               MutableBuffer into);
+  virtual Task<Status> WriteChain(std::uint64_t offset, BufferChain data);
+  virtual Task<Status> WriteChainAndSync(std::uint64_t offset, BufferChain data);
 };
 
 /// Of the file system that holds a path.

@@ -7,6 +7,7 @@
 #include <string_view>
 #include <utility>
 
+#include "base/buffer.h"
 #include "base/status.h"
 #include "base/time.h"
 #include "runtime/task.h"
@@ -38,6 +39,8 @@ class Stream {
   /// Answers when every byte is handed to the transport (not: received). Errors mean the stream is
   /// dead.
   virtual Task<Status> Write(std::string data) = 0;
+  /// As Write, without joining the pieces first. The default joins them.
+  virtual Task<Status> WriteChain(BufferChain data);
   /// Ends our side after what was written; reading goes on.
   virtual void ShutdownWrite() = 0;
   /// Ends both sides at once; a Read or Write under way answers kConnectionClosed.

@@ -7,6 +7,7 @@
 #include <string_view>
 #include <vector>
 
+#include "base/buffer.h"
 #include "base/ids.h"
 #include "base/status.h"
 #include "base/time.h"
@@ -37,6 +38,10 @@ class WalBatch {
  public:
   void PutEntry(ShardId shard, LogIndex index, Term term, std::uint8_t kind,
                 std::string_view payload);
+  /// These refer to a large payload instead of copying it.
+  void PutEntry(ShardId shard, LogIndex index, Term term, std::uint8_t kind, const Buffer& payload);
+  void PutEntry(ShardId shard, LogIndex index, Term term, std::uint8_t kind,
+                const BufferChain& payload);
   void PutHardState(ShardId shard, std::string_view hard_state);
   /// Entries up to `index` are no longer needed. With `index` past the last entry, or with a term
   /// other than that entry's (a snapshot was installed, [Raft §7]), it discards them all, and the
@@ -46,14 +51,12 @@ class WalBatch {
   void PutReset(ShardId shard);
   /// Adds the other's records behind these.
   void Add(WalBatch other);
-  /// The records of the entries that were put last, one behind the other, as they will be in the
-  /// log. Valid until the next change.
-  std::string_view last_entries() const {
-    return entries_at_ == 0 ? std::string_view() : std::string_view(frame_).substr(entries_at_);
-  }
+  /// Appends the records of the entries that were put last, as they will be in the log. Large
+  /// payloads are shared.
+  void AppendLastEntriesTo(BufferChain& out) const;
   static constexpr std::size_t kEntryHeadMax = 42;  ///< of an entry's record, beside its payload
-  /// Makes room for records of `bytes`.
-  void Reserve(std::size_t bytes) { frame_.reserve(frame_.size() + bytes); }
+  /// Makes room for `bytes` of records, not counting the payloads that are only referred to.
+  void Reserve(std::size_t bytes);
   bool empty() const { return notes_.empty(); }
   /// What it will take in the log, frame header included.
   std::size_t bytes() const { return frame_.size(); }
@@ -65,11 +68,12 @@ class WalBatch {
     std::uint8_t type;
     LogIndex index;
     Term term;
-    std::size_t at;  // where the record starts in frame_
+    std::size_t at;  // where the record starts in the inline bytes of frame_
   };
   void Begin(ShardId shard, std::uint8_t type, LogIndex index, Term term);
-  std::string
-      frame_;  // room for a frame header, then the records: a lone batch is written as it is
+  void BeginEntry(ShardId shard, LogIndex index, Term term, std::uint8_t kind, std::size_t bytes);
+  // Space for a frame header, then the records: a lone batch is written as it is.
+  BufferChain frame_;
   std::vector<Note> notes_;
   std::size_t entries_at_ = 0;  // where the newest run of entries begins in frame_
 };

@@ -67,6 +67,9 @@ struct Record {
 };
 
 void PutSegmentStart(std::string& out, std::uint64_t oldest_segment);
+/// An entry's record up to its payload, which must follow.
+void PutEntryHead(std::string& out, ShardId shard, LogIndex index, Term term, std::uint8_t kind,
+                  std::size_t payload_bytes);
 void PutEntry(std::string& out, ShardId shard, LogIndex index, Term term, std::uint8_t kind,
               std::string_view payload);
 void PutHardState(std::string& out, ShardId shard, std::string_view hard_state);
