@@ -46,16 +46,6 @@ void Store(std::string& bytes, std::size_t place, T value) {
 
 std::unexpected<Error> Bad(const char* why) { return Fail(ErrorCode::kBadBatch, why); }
 
-/// Whether the records are as many as the head says, each at its place.
-bool HasItsRecords(std::string_view batch, const BatchHead& head) {
-  RecordReader records(batch);
-  std::int32_t seen = 0;
-  while (const auto record = records.Next()) {
-    if (record->offset_delta != seen++) return false;
-  }
-  return records.whole() && seen == head.records;
-}
-
 }  // namespace
 
 std::optional<BatchHead> ReadHead(std::string_view bytes) {
@@ -97,13 +87,23 @@ Result<BatchHead> CheckBatch(std::string_view batch) {
   const bool numbered = head->producer >= 0;
   if (numbered && (head->producer_epoch < 0 || head->sequence < 0)) return Bad("no sequence");
   if (head->transactional() && !numbered) return Bad("a transaction of nobody");
-  if (!head->compressed() && !HasItsRecords(batch, *head)) return Bad("its records are damaged");
+  if (!head->compressed() && !SummarizeRecords(batch)) return Bad("its records are damaged");
   return *head;
 }
 
 void PlaceBatch(std::string& batch, std::int64_t base, std::int32_t epoch) {
   Store(batch, kBase, base);
   Store(batch, kEpoch, epoch);
+}
+
+void AppendPlaced(BufferChain& out, const Buffer& batch, std::int64_t base, std::int32_t epoch) {
+  const bool shares = batch.size() >= BufferChain::kReferenceBytesMin;
+  std::string& copied = out.inline_bytes();
+  const std::size_t at = copied.size();
+  copied += shares ? batch.view().substr(0, kFormat) : batch.view();
+  Store(copied, at + kBase, base);
+  Store(copied, at + kEpoch, epoch);
+  if (shares) out.AppendReference(batch.Slice(kFormat));
 }
 
 std::string WithRecords(std::string_view batch, std::string_view records, std::int32_t count,

@@ -6,6 +6,7 @@
 #include <string>
 #include <string_view>
 
+#include "base/buffer.h"
 #include "base/ids.h"
 #include "base/status.h"
 
@@ -56,6 +57,8 @@ Result<BatchHead> CheckBatch(std::string_view batch);
 
 /// Gives a batch its place in a partition. Requires of these: ReadHead knows it.
 void PlaceBatch(std::string& batch, std::int64_t base, std::int32_t epoch);
+/// Appends the batch as PlaceBatch would leave it. A large one is shared, but for its first bytes.
+void AppendPlaced(BufferChain& out, const Buffer& batch, std::int64_t base, std::int32_t epoch);
 /// All its records have this time from now on.
 void StampBatch(std::string& batch, std::int64_t at_ms);
 /// Replaces `newest_ms`, and the checksum with it.

@@ -7,7 +7,6 @@ namespace coterie::streams {
 
 namespace {
 constexpr char kAppend = 0;
-constexpr std::size_t kHeadMax = 64;  // and what somebody puts before it
 }  // namespace
 
 std::optional<AppendCommand> ReadAppend(std::string_view command) {
@@ -19,17 +18,22 @@ std::optional<AppendCommand> ReadAppend(std::string_view command) {
   return AppendCommand{std::string(*name), *at_ms, command};
 }
 
+MutableBuffer WriteAppend(const AppendCommand& append, std::size_t headroom) {
+  std::string head(1, kAppend);
+  PutLengthPrefixed(head, append.partition);
+  PutFixed64(head, append.at_ms);
+  MutableBuffer command(headroom + head.size() + append.batch.size());
+  command.Commit(headroom);
+  command.Append(head);
+  command.Append(append.batch);
+  return command;
+}
+
 std::string CommandOf(const Request& request) {
   if (!request.has_append()) return request.SerializeAsString();
-  const std::string name = layout::PartitionName(request.partition());
-  const std::string& batch = request.append().batch();
-  std::string command;
-  command.reserve(kHeadMax + name.size() + batch.size());
-  command += kAppend;
-  PutLengthPrefixed(command, name);
-  PutFixed64(command, request.at_ms());
-  command += batch;
-  return command;
+  const AppendCommand append{layout::PartitionName(request.partition()), request.at_ms(),
+                             request.append().batch()};
+  return std::string(WriteAppend(append, 0).view());
 }
 
 }  // namespace coterie::streams

@@ -5,6 +5,7 @@
 #include <string>
 #include <string_view>
 
+#include "base/buffer.h"
 #include "coterie/streams.pb.h"
 
 namespace coterie::streams {
@@ -22,7 +23,10 @@ struct AppendCommand {
 /// nullopt: it is another command.
 std::optional<AppendCommand> ReadAppend(std::string_view command);
 
-/// A request as a log has it. There is room for some bytes before it.
+/// The command, after `headroom` bytes that the caller has to fill.
+MutableBuffer WriteAppend(const AppendCommand& append, std::size_t headroom);
+
+/// A request as a log has it.
 std::string CommandOf(const Request& request);
 
 }  // namespace coterie::streams

@@ -15,22 +15,63 @@ std::uint64_t ZigZag(std::int64_t n) {
   return (static_cast<std::uint64_t>(n) << 1) ^ static_cast<std::uint64_t>(n >> 63);
 }
 void PutSigned(std::string& out, std::int64_t n) { PutVarint(out, ZigZag(n)); }
-std::optional<std::int64_t> GetSigned(std::string_view& in) {
-  const auto n = GetVarint(in);
-  if (!n) return std::nullopt;
-  return static_cast<std::int64_t>(*n >> 1) ^ -static_cast<std::int64_t>(*n & 1);
+
+// Every produced record passes the three functions that are always inlined. That keeps their
+// arguments in registers, and drops the fields that a caller does not use.
+
+/// False: damaged.
+[[gnu::always_inline]] inline bool GetSigned(std::string_view& in, std::int64_t& out) {
+  if (in.empty()) return false;
+  std::uint64_t n = static_cast<unsigned char>(in[0]);
+  if (n < 0x80) {
+    in.remove_prefix(1);
+  } else if (in.size() > 1 && static_cast<unsigned char>(in[1]) < 0x80) {
+    n = (n & 0x7f) | std::uint64_t{static_cast<unsigned char>(in[1])} << 7;
+    in.remove_prefix(2);
+  } else {
+    std::string_view rest = in;
+    const auto longer = GetVarint(rest);
+    if (!longer) return false;
+    n = *longer;
+    in = rest;
+  }
+  out = static_cast<std::int64_t>(n >> 1) ^ -static_cast<std::int64_t>(n & 1);
+  return true;
 }
 
 /// Its length, -1 for none, and the bytes. False: damaged.
-bool GetField(std::string_view& in, std::optional<std::string_view>& out) {
-  const auto length = GetSigned(in);
-  if (!length || *length < -1 || *length > static_cast<std::int64_t>(in.size())) return false;
+[[gnu::always_inline]] inline bool GetField(std::string_view& in,
+                                            std::optional<std::string_view>& out) {
+  std::int64_t length = 0;
+  if (!GetSigned(in, length) || length < -1 || length > std::ssize(in)) return false;
   out.reset();
-  if (*length < 0) return true;
-  out = in.substr(0, static_cast<std::size_t>(*length));
-  in.remove_prefix(static_cast<std::size_t>(*length));
+  if (length < 0) return true;
+  out.emplace(in.data(), static_cast<std::size_t>(length));
+  in.remove_prefix(out->size());
   return true;
 }
+
+/// False, and `left` is unchanged: it does not begin with a whole record.
+[[gnu::always_inline]] inline bool TakeRecord(std::string_view& left, Record& record) {
+  std::string_view in = left;
+  std::int64_t length = 0;
+  if (!GetSigned(in, length) || length < 1 || length > std::ssize(in)) return false;
+  record.bytes = {left.data(), in.data() + length};
+  in = {in.data() + 1, in.data() + length};  // without its attributes
+  std::int64_t offset = 0;
+  if (!GetSigned(in, record.time_delta) || !GetSigned(in, offset)) return false;
+  if (offset < 0 || offset > std::numeric_limits<std::int32_t>::max()) return false;
+  record.offset_delta = static_cast<std::int32_t>(offset);
+  if (!GetField(in, record.key) || !GetField(in, record.value)) return false;
+  std::int64_t headers = 0;
+  if (!GetSigned(in, headers) || headers < 0 || headers > std::ssize(in)) return false;
+  if (headers == 0 && !in.empty()) return false;
+  record.headers = static_cast<std::uint32_t>(headers);
+  record.header_bytes = in;
+  left.remove_prefix(record.bytes.size());
+  return true;
+}
+
 void PutField(std::string& out, std::optional<std::string_view> bytes) {
   PutSigned(out, bytes ? static_cast<std::int64_t>(bytes->size()) : -1);
   if (bytes) out.append(*bytes);
@@ -52,32 +93,27 @@ RecordReader::RecordReader(std::string_view batch) {
 }
 
 std::optional<Record> RecordReader::Next() {
-  std::string_view in = left_;
-  const auto length = GetSigned(in);
-  if (!length || *length < 1 || *length > static_cast<std::int64_t>(in.size())) {
-    return std::nullopt;
-  }
-  const std::string_view after = in.substr(static_cast<std::size_t>(*length));
-  in = in.substr(1, static_cast<std::size_t>(*length) - 1);  // without its attributes
   Record record;
-  const auto time = GetSigned(in);
-  const auto offset = GetSigned(in);
-  if (!time || !offset || *offset < 0 || *offset > std::numeric_limits<std::int32_t>::max()) {
-    return std::nullopt;
-  }
-  record.time_delta = *time;
-  record.offset_delta = static_cast<std::int32_t>(*offset);
-  if (!GetField(in, record.key) || !GetField(in, record.value)) return std::nullopt;
-  const auto headers = GetSigned(in);
-  if (!headers || *headers < 0 || *headers > static_cast<std::int64_t>(in.size())) {
-    return std::nullopt;
-  }
-  record.headers = static_cast<std::uint32_t>(*headers);
-  record.header_bytes = in;
-  if (record.headers == 0 && !in.empty()) return std::nullopt;
-  record.bytes = left_.substr(0, left_.size() - after.size());
-  left_ = after;
+  if (!TakeRecord(left_, record)) return std::nullopt;
   return record;
+}
+
+std::optional<RecordSummary> SummarizeRecords(std::string_view batch) {
+  const auto head = ReadHead(batch);
+  COT_ASSERT(head && !head->compressed());
+  std::string_view left = batch.substr(kBatchHeadBytes, head->bytes - kBatchHeadBytes);
+  RecordSummary summary;
+  std::int32_t seen = 0;
+  while (!left.empty()) {
+    Record record;
+    if (!TakeRecord(left, record) || record.offset_delta != seen++) return std::nullopt;
+    const std::int64_t time_ms = head->TimeAt(record.time_delta);
+    if (time_ms != kNoTimestamp) summary.oldest_ms = std::min(summary.oldest_ms, time_ms);
+    summary.newest_ms = std::max(summary.newest_ms, time_ms);
+    summary.lacks_key |= !record.key;
+  }
+  if (seen != head->records) return std::nullopt;
+  return summary;
 }
 
 std::optional<Headers> HeadersOf(const Record& record) {

@@ -38,6 +38,18 @@ class RecordReader {
   std::string_view left_;
 };
 
+inline constexpr std::int64_t kNoTimestamp = -1;
+
+/// What a topic's settings need to know about the records of a batch.
+struct RecordSummary {
+  std::int64_t oldest_ms = INT64_MAX;  ///< of the records that have a timestamp
+  std::int64_t newest_ms = kNoTimestamp;
+  bool lacks_key = false;  ///< some record does
+};
+/// nullopt: the records are damaged, or are not those that the head announces, with offsets from 0
+/// on. It is faster than a RecordReader, and has the same requirements.
+std::optional<RecordSummary> SummarizeRecords(std::string_view batch);
+
 /// Names the header of a record that queues give to nobody before a date, which is its value:
 /// decimal milliseconds.
 inline constexpr std::string_view kDueHeader = "coterie.due-ms";

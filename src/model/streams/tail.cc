@@ -2,6 +2,8 @@
 
 #include <algorithm>
 
+#include "model/streams/batch.h"
+
 namespace coterie::streams {
 
 void Tail::SetBytesMax(std::size_t bytes_max) {
@@ -16,11 +18,11 @@ void Tail::Clear() {
   bytes_ = 0;
 }
 
-void Tail::Add(std::uint64_t slot, std::int64_t base, std::int64_t next, std::string_view batch) {
+void Tail::Add(std::uint64_t slot, std::int64_t base, std::int64_t next, std::int32_t epoch,
+               const Buffer& batch) {
   if (bytes_max_ == 0) return;
-  partitions_[slot].push_back({base, next, std::string(batch)});
+  bytes_ += partitions_[slot].emplace_back(base, next, epoch, batch.Compact()).bytes();
   order_.push_back(slot);
-  bytes_ += batch.size();
   while (bytes_ > bytes_max_) DropOldest();
 }
 
@@ -29,7 +31,7 @@ void Tail::DropOldest() {
   order_.pop_front();
   const auto found = partitions_.find(slot);
   if (found == partitions_.end()) return;
-  bytes_ -= found->second.front().batch.size();
+  bytes_ -= found->second.front().bytes();
   found->second.pop_front();
   if (found->second.empty()) partitions_.erase(found);
 }
@@ -37,20 +39,21 @@ void Tail::DropOldest() {
 void Tail::Forget(std::uint64_t slot) {
   const auto found = partitions_.find(slot);
   if (found == partitions_.end()) return;
-  for (const Kept& kept : found->second) bytes_ -= kept.batch.size();
+  for (const Kept& kept : found->second) bytes_ -= kept.bytes();
   partitions_.erase(found);
   std::erase(order_, slot);
 }
 
 bool Tail::Read(std::uint64_t slot, std::int64_t from, std::int64_t end, std::size_t bytes_max,
-                std::string& out) const {
+                BufferChain& out, std::int64_t& next) const {
   const auto found = partitions_.find(slot);
   if (found == partitions_.end() || found->second.front().base > from) return false;
   const std::deque<Kept>& kept = found->second;
   auto at = std::ranges::upper_bound(kept, from, {}, &Kept::next);
   for (; at != kept.end() && at->base < end; ++at) {
     if (!out.empty() && out.size() + at->batch.size() > bytes_max) break;
-    out += at->batch;
+    AppendPlaced(out, at->batch, at->base, at->epoch);
+    next = at->next;
   }
   return true;
 }
