@@ -5,6 +5,7 @@
 #include <string_view>
 #include <vector>
 
+#include "base/buffer.h"
 #include "base/ids.h"
 #include "base/status.h"
 #include "storage/engine.h"
@@ -25,6 +26,12 @@ class StateMachine {
     Term term;
     std::string_view payload;  ///< valid during Apply
     bool answer_wanted = false;
+    const Buffer* buffer = nullptr;  ///< holds `payload`, and pins at most about twice its size
+
+    /// A part of `payload` that stays valid after Apply. It is a copy only without a `buffer`.
+    Buffer Share(std::string_view part) const {
+      return buffer == nullptr ? Buffer::Copy(part) : buffer->SliceOrCopy(part);
+    }
   };
 
   virtual ~StateMachine() = default;

@@ -1,6 +1,7 @@
 #include <cstdint>
 #include <cstdlib>
 #include <string_view>
+#include <vector>
 
 #include "base/testing/fuzzer.h"
 #include "net/frame.h"
@@ -12,11 +13,15 @@ COT_FUZZER(net_frame_fuzz)(const std::uint8_t* bytes, std::size_t size) {
   const std::size_t cut = 1 + bytes[0];
   std::string_view rest(reinterpret_cast<const char*>(bytes) + 1, size - 1);
   const std::string_view all = rest;
-  FrameDecoder decoder(1 << 16);
+  FrameDecoder decoder(1 << 24);
+  std::vector<char> scratch(cut);
   std::size_t at = 0;
   while (!rest.empty()) {
-    decoder.Feed(rest.substr(0, cut));
-    rest.remove_prefix(std::min(cut, rest.size()));
+    const std::span<char> space = decoder.ReadSpace(scratch);
+    const std::size_t read = rest.copy(space.data(), std::min(cut, space.size()));
+    decoder.Feed({space.data(), read});
+    rest.remove_prefix(read);
+    if (decoder.buffer_bytes() > FrameDecoder::kAllowanceBytes + (4 * size)) std::abort();
     for (;;) {
       auto frame = decoder.Next();
       if (!frame) return 0;

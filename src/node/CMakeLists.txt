@@ -6,7 +6,7 @@ coterie_test(node_test
   SOURCES control/apply_alter_test.cc control/apply_test.cc control/codec_test.cc control/default_replicas_test.cc control/needed_keyspace_test.cc
           control_machines_sim_test.cc control_moves_sim_test.cc control_sim_test.cc undrain_sim_test.cc upgrade_sim_test.cc
           host/descriptors_test.cc host/disk_watch_test.cc host/gossip_test.cc host/identity_test.cc host/journal_test.cc host/memory_test.cc host/shard_table_test.cc
-          host/transit_memory_test.cc host/transport_restart_test.cc host/transport_sparse_test.cc host/transport_test.cc kind/kind_test.cc
+          host/call_codec_test.cc host/transit_memory_test.cc host/transport_restart_test.cc host/transport_sparse_test.cc host/transport_test.cc kind/kind_test.cc
           shards/lease_service_test.cc ordered/log_bounds_sim_test.cc ordered/membership_test.cc ordered/proposals_test.cc shards/quota_count_test.cc
           ordered/raft_codec_test.cc ordered/raft_replica_sim_test.cc ordered/read_scheduler_test.cc ordered/recovery_test.cc ordered/shared_engine_test.cc
           shards/scan_pacer_test.cc control/voters_test.cc feed/delta_log_test.cc feed/map_feed_sim_test.cc

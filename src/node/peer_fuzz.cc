@@ -9,6 +9,7 @@
 #include "coterie/peer.pb.h"
 #include "node/control/apply.h"
 #include "node/control/delta.h"
+#include "node/host/call_codec.h"
 #include "node/ordered/proposals.h"
 #include "node/ordered/raft_codec.h"
 #include "node/ordered/snapshot_transfer.h"
@@ -38,7 +39,7 @@ void StepReplica(std::string_view input) {
   while (!input.empty()) {
     const auto message = GetLengthPrefixed(input);
     if (!message) return;
-    auto decoded = DecodeRaft(*message);
+    auto decoded = DecodeRaft(Buffer::Copy(*message));
     if (!decoded) continue;
     core.Step(NodeId(2), std::move(decoded->message), Instant());
     while (core.HasOutput()) {
@@ -52,6 +53,27 @@ template <class T>
 void ParseAs(std::string_view bytes) {
   T message;
   (void)message.ParseFromArray(bytes.data(), static_cast<int>(bytes.size()));
+}
+
+// The two differ only in what they refuse, such as groups, which no node sends.
+void CompareWithProtobuf(std::string_view input) {
+  const std::string bytes(input);
+  peer::Call call;
+  if (const auto got = DecodePeerCall(input); got && call.ParseFromString(bytes)) {
+    call.DiscardUnknownFields();
+    const BufferChain again = EncodePeerCall(*got, BufferChain(std::string(got->body)));
+    COT_ASSERT(again.ToString() == call.SerializeAsString());
+  }
+  peer::Reply reply;
+  if (const auto got = DecodePeerReply(input); got && reply.ParseFromString(bytes)) {
+    COT_ASSERT(got->id == reply.id() && got->body.has_value() == (reply.error() == 0));
+    COT_ASSERT(got->body ? *got->body == reply.body()
+                         : got->body.error().message == reply.message());
+  }
+  peer::ForwardProposal proposal;
+  if (const auto got = DecodeForwardProposal(input); got && proposal.ParseFromString(bytes)) {
+    COT_ASSERT(got->payload == proposal.command() && got->term == Term(proposal.term()));
+  }
 }
 
 // Whatever was proposed is in the log for good: no command may stop a node.
@@ -108,8 +130,7 @@ void DecodeOne(std::string_view input) {
       }
       return;
     case 4:
-      ParseAs<peer::Call>(input);
-      ParseAs<peer::Reply>(input);
+      CompareWithProtobuf(input);
       ParseAs<peer::SnapshotChunk>(input);
       ParseAs<peer::Hello>(input);
       return;

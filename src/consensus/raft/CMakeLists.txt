@@ -18,4 +18,4 @@ coterie_test(raft_quorum_test SOURCES quorum_test.cc DEPS coterie_consensus_raft
 coterie_test(raft_scenario_test
   SOURCES scenario_test.cc scenario.cc scenario_appointed.cc scenario_text.cc
   DEPS coterie_consensus_raft)
-coterie_test(raft_log_test SOURCES log_test.cc DEPS coterie_consensus_raft)
+coterie_test(raft_log_test SOURCES flow_control_test.cc log_test.cc DEPS coterie_consensus_raft)

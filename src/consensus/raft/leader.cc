@@ -27,7 +27,7 @@ void Core::BecomeLeader() {
   AppendAsLeader(EntryKind::kNoop, {});
 }
 
-LogIndex Core::AppendAsLeader(EntryKind kind, std::string payload) {
+LogIndex Core::AppendAsLeader(EntryKind kind, Buffer payload) {
   Wake();
   Leader& leader = std::get<Leader>(role_);
   leader.busy_at = now_;
@@ -42,13 +42,13 @@ LogIndex Core::AppendAsLeader(EntryKind kind, std::string payload) {
   return index;
 }
 
-Result<LogIndex> Core::Propose(std::string command, bool awaited_elsewhere) {
+Result<LogIndex> Core::Propose(Buffer command, bool awaited_elsewhere) {
   auto* leader = std::get_if<Leader>(&role_);
   if (leader == nullptr) return Fail(ErrorCode::kNotLeader);
   if (leader->transfer) {
     return Fail(ErrorCode::kProposalDropped, "a leadership transfer is under way");
   }
-  const std::size_t bytes = sizeof(Entry) + command.size();
+  const std::size_t bytes = kEntryOverheadBytes + command.size();
   // One command always fits, however large; the bound is on what queues up behind it.
   const bool busy = leader->uncommitted_bytes > 0;
   if (busy && leader->uncommitted_bytes + bytes > config_.uncommitted_bytes_max) {

@@ -55,7 +55,7 @@ void RaftLog::Append(EntryPtr entry) {
     COT_ASSERT(configuration.has_value());
     configurations_.push_back({entry->index, std::move(*configuration)});
   }
-  bytes_ += BytesOf(*entry);
+  bytes_ += PinnedBytesOf(*entry);
   entries_.push_back(std::move(entry));
 }
 
@@ -63,7 +63,7 @@ void RaftLog::Truncate(LogIndex from) {
   COT_ASSERT(from > commit_ || COT_MUTANT(R5) || COT_MUTANT(R8));
   COT_ASSERT(from > compacted_);
   while (last() >= from) {
-    bytes_ -= BytesOf(*entries_.back());
+    bytes_ -= PinnedBytesOf(*entries_.back());
     entries_.pop_back();
   }
   while (configurations_.back().index >= from) configurations_.pop_back();
@@ -98,7 +98,7 @@ void RaftLog::Compact(LogIndex index) {
   COT_ASSERT(index <= last());
   compacted_term_ = At(index)->term;
   while (compacted_ < index) {
-    bytes_ -= BytesOf(*entries_.front());
+    bytes_ -= PinnedBytesOf(*entries_.front());
     entries_.pop_front();
     ++compacted_;
   }

@@ -12,8 +12,16 @@
 
 namespace coterie::raft {
 
-/// What an entry is charged with in every byte bound: its payload and what surrounds it in memory.
-inline std::size_t BytesOf(const Entry& entry) { return sizeof(Entry) + entry.payload.size(); }
+/// About what surrounds a payload in memory.
+inline constexpr std::size_t kEntryOverheadBytes = 56;
+/// An entry's size for flow control, which is the same on every replica.
+inline std::size_t BytesOf(const Entry& entry) {
+  return kEntryOverheadBytes + entry.payload.size();
+}
+/// The memory that an entry keeps alive.
+inline std::size_t PinnedBytesOf(const Entry& entry) {
+  return sizeof(Entry) + entry.payload.pinned_bytes();
+}
 
 /// The replicated log [Raft §5.3] with a forgotten prefix, plus three cursors:
 ///
@@ -36,6 +44,7 @@ class RaftLog {
   LogIndex durable() const { return durable_; }
   LogIndex commit() const { return commit_; }
   LogIndex emitted() const { return emitted_; }
+  /// The memory that the entries keep alive.
   std::size_t bytes() const { return bytes_; }
 
   /// The term at `index` in [compacted, last]; nullopt elsewhere.

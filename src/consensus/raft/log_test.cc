@@ -12,13 +12,13 @@ namespace {
 
 EntryPtr At(std::uint64_t index, std::uint64_t term) {
   return std::make_shared<const Entry>(
-      Entry{Term(term), LogIndex(index), EntryKind::kCommand, "x"});
+      Entry{Term(term), LogIndex(index), EntryKind::kCommand, Buffer::Copy("x")});
 }
 
 EntryPtr ConfigurationAt(std::uint64_t index, std::uint64_t term,
                          const Configuration& configuration) {
   return std::make_shared<const Entry>(
-      Entry{Term(term), LogIndex(index), EntryKind::kConfiguration, Encode(configuration)});
+      Entry{Term(term), LogIndex(index), EntryKind::kConfiguration, Buffer(Encode(configuration))});
 }
 
 const Configuration kOld{{NodeId(1), NodeId(2), NodeId(3)}, {}, {}};

@@ -38,7 +38,7 @@ Result<LogIndex> Core::ProposeConfiguration(std::vector<NodeId> voters,
   next.outgoing = configuration().voters;
   next.leases = leases;
   COT_ASSERT(IsJoint(next));
-  return AppendAsLeader(EntryKind::kConfiguration, Encode(next));
+  return AppendAsLeader(EntryKind::kConfiguration, Buffer(Encode(next)));
 }
 
 void Core::OnConfigurationAppended() {
@@ -68,7 +68,7 @@ void Core::OnConfigurationCommitted() {
   alone.outgoing.clear();
   COT_ASSERT(!alone.voters.empty());
   COT_ASSERT(!IsJoint(alone));
-  AppendAsLeader(EntryKind::kConfiguration, Encode(alone));
+  AppendAsLeader(EntryKind::kConfiguration, Buffer(Encode(alone)));
 }
 
 // A leader may manage a group it is not part of until the change is committed [Raft §6]; then it

@@ -9,6 +9,7 @@
 #include <variant>
 #include <vector>
 
+#include "base/buffer.h"
 #include "base/ids.h"
 
 namespace coterie::raft {
@@ -24,7 +25,7 @@ struct Entry {
   Term term;
   LogIndex index;
   EntryKind kind = EntryKind::kCommand;
-  std::string payload;
+  Buffer payload;
 };
 using EntryPtr = std::shared_ptr<const Entry>;
 

@@ -116,7 +116,7 @@ TEST(RaftMutant, AbaIsKilledByThreeWrites) {
   for (std::uint64_t term : {1, 2, 1}) {
     if (persist_id > 0) log.Truncate(LogIndex(1));
     log.Append(
-        std::make_shared<const Entry>(Entry{Term(term), LogIndex(1), EntryKind::kCommand, ""}));
+        std::make_shared<const Entry>(Entry{Term(term), LogIndex(1), EntryKind::kCommand, {}}));
     log.TakeUnwritten(++persist_id);
   }
   log.OnPersisted(1);

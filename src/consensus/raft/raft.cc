@@ -146,7 +146,7 @@ void Raft::Tick(Instant now) {
 
 Instant Raft::NextDeadline() const { return core_->NextDeadline(); }
 
-Result<LogIndex> Raft::Propose(std::string command, bool awaited_elsewhere) {
+Result<LogIndex> Raft::Propose(Buffer command, bool awaited_elsewhere) {
   return core_->Propose(std::move(command), awaited_elsewhere);
 }
 

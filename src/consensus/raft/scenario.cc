@@ -87,7 +87,7 @@ void Scenario::Take(Node& node) {
     if (entry->index != node.applied + 1) broken_ = "applied out of order";
     node.applied = entry->index;
     if (entry->kind == EntryKind::kCommand)
-      Say(fmt::format("{} applies {} {}", id, entry->index.value, entry->payload));
+      Say(fmt::format("{} applies {} {}", id, entry->index.value, entry->payload.view()));
   }
   for (const ReadReady& read : output.reads) {
     Say(fmt::format("{} answers read {} at {}", id, read.id.value, read.index.value));
@@ -250,7 +250,7 @@ bool Scenario::ClientCommand(const Words& words) {
   };
   if (verb == "propose") {
     const bool elsewhere = words.size() > 3 && words[3] == "elsewhere";
-    answer(At(words[1]).raft->Propose(words[2], elsewhere));
+    answer(At(words[1]).raft->Propose(Buffer::Copy(words[2]), elsewhere));
   } else if (verb == "read") {
     answer(At(words[1]).raft->Read(ReadId(std::stoull(words[2])), now_));
   } else if (verb == "prefer") {

@@ -9,6 +9,10 @@
 namespace coterie::raft {
 namespace {
 
+// An entry of this size has a message to itself. The receiver can then keep the message's buffer as
+// the entry's, without a copy, and without pinning the bytes of other entries.
+constexpr std::size_t kLoneEntryBytes = std::size_t{64} << 10;
+
 bool WindowOpen(const Config& config, const Progress& peer) {
   return peer.inflight_messages() < config.inflight_messages_max &&
          peer.inflight_bytes() < config.inflight_bytes_max;
@@ -22,9 +26,11 @@ std::size_t FillBatch(const RaftLog& log, LogIndex first, LogIndex last, std::si
   LogIndex end = first;
   while (end <= last) {
     const std::size_t next = BytesOf(*log.At(end));
-    if (end > first && bytes + next > bytes_max) break;
+    const bool lone = next >= kLoneEntryBytes;
+    if (end > first && (lone || bytes + next > bytes_max)) break;
     bytes += next;
     ++end;
+    if (lone) break;
   }
   entries.reserve(end - first);
   for (LogIndex i = first; i < end; ++i) entries.push_back(log.At(i));

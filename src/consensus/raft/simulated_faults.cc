@@ -14,7 +14,7 @@ void SimulatedGroup::Propose(Node& node) {
   const std::string value(1 + random_.Below(200), static_cast<char>('a' + next_value_ % 26));
   const bool elsewhere = random_.Chance(0.5);
   const Result<LogIndex> index =
-      node.raft->Propose(value + std::to_string(next_value_++), elsewhere);
+      node.raft->Propose(Buffer(value + std::to_string(next_value_++)), elsewhere);
   if (index) Note(fmt::format("{} proposes {}", node.id.value, index->value));
   Observe(node);
 }
@@ -234,7 +234,7 @@ std::string SimulatedGroup::Settle() {
     if (!Agreed()) continue;
     Node* leader = PickLeader();
     if (proposed && leader->raft->commit_index() >= goal) return {};
-    const Result<LogIndex> index = leader->raft->Propose("calm");
+    const Result<LogIndex> index = leader->raft->Propose(Buffer::Copy("calm"));
     if (!index) continue;
     Read(*leader);
     proposed = true;

@@ -134,12 +134,12 @@ class Core {
 
   // leader.cc
   void BecomeLeader();
-  LogIndex AppendAsLeader(EntryKind kind, std::string payload);
+  LogIndex AppendAsLeader(EntryKind kind, Buffer payload);
   void MaybeCommit();
   void Heartbeat();
   bool QuorumHeard(const Leader& leader) const;
   void AnnounceCommit(Leader& leader);
-  Result<LogIndex> Propose(std::string command, bool awaited_elsewhere);
+  Result<LogIndex> Propose(Buffer command, bool awaited_elsewhere);
 
   // quiescence.cc
   bool quiesced() const;

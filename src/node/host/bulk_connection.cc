@@ -25,11 +25,11 @@ BulkConnection::BulkConnection(runtime::World& world, Options options)
   std::string hello;
   net::EncodeFrame({.type = static_cast<std::uint16_t>(FrameType::kBulkHello)}, options_.hello,
                    hello);
-  Push(std::move(hello));
+  Push(BufferChain(std::move(hello)));
   scope_.Spawn(Run());
 }
 
-void BulkConnection::Push(std::string frame) {
+void BulkConnection::Push(BufferChain frame) {
   COT_ASSERT(!closed_);
   queued_bytes_ += frame.size();
   charge_.Resize(charge_.bytes() + frame.size());
@@ -65,11 +65,11 @@ runtime::Task<bool> BulkConnection::WriteUntilIdle() {
       if (!woken && queue_.empty()) co_return !hung_up_;
       continue;
     }
-    std::string frame = std::move(queue_.front());
+    BufferChain frame = std::move(queue_.front());
     queue_.pop_front();
     queued_bytes_ -= frame.size();
     const Instant deadline = world_.Now() + kBulkWriteTimeout;
-    runtime::Task<Status> write = stream_->Write(std::move(frame));
+    runtime::Task<Status> write = stream_->WriteChain(std::move(frame));
     const std::optional<Status> written =
         co_await runtime::WithDeadline(world_.executor(), std::move(write), deadline);
     if (!written || !*written) co_return false;

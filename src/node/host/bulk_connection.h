@@ -7,6 +7,7 @@
 #include <memory>
 #include <string>
 
+#include "base/buffer.h"
 #include "node/host/peer_types.h"
 #include "runtime/memory_budget.h"
 #include "runtime/scope.h"
@@ -42,7 +43,7 @@ class BulkConnection {
   BulkConnection(runtime::World& world, Options options);
 
   /// Queues an encoded frame. Requires: not closed.
-  void Push(std::string frame);
+  void Push(BufferChain frame);
   std::size_t queued_bytes() const { return queued_bytes_; }
   bool closed() const { return closed_; }
 
@@ -55,7 +56,7 @@ class BulkConnection {
   runtime::World& world_;
   const Options options_;
   std::unique_ptr<runtime::Stream> stream_;
-  std::deque<std::string> queue_;
+  std::deque<BufferChain> queue_;
   std::size_t queued_bytes_ = 0;
   runtime::MemoryCharge charge_;  // the queue, and the frame that is being written
   bool hung_up_ = false;

@@ -47,20 +47,4 @@ void DescribeCall(runtime::Span& span, Method method, NodeId peer, ShardId shard
   if (shard != ShardId()) span.SetNumber("coterie.shard", shard.value);
 }
 
-runtime::Task<Result<std::string>> ServeTraced(runtime::Executor* executor,
-                                               runtime::TraceContext caller, Method method,
-                                               NodeId from, ShardId shard,
-                                               runtime::Task<Result<std::string>> handler) {
-  runtime::Waits waits;
-  waits.set_trace(caller);
-  runtime::Span span(*executor, &waits, "serve", runtime::SpanKind::kServer);
-  DescribeCall(span, method, from, shard);
-  // A parameter would be destroyed after `waits`, which the handler's spans use until then.
-  runtime::Task<Result<std::string>> running = std::move(handler);
-  running.WorkFor(&waits);
-  Result<std::string> response = co_await std::move(running);
-  span.FailIfError(response);
-  co_return response;
-}
-
 }  // namespace coterie::node

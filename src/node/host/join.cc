@@ -9,6 +9,7 @@
 #include "net/frame.h"
 #include "node/control/codec.h"
 #include "node/host/advertised.h"
+#include "node/host/call_codec.h"
 #include "node/host/peer_types.h"
 #include "node/host/summed_text.h"
 #include "resilience/backoff.h"
@@ -89,15 +90,6 @@ runtime::Task<Result<std::uint64_t>> DrawnToken(runtime::World* world, std::stri
   co_return token;
 }
 
-namespace {
-
-Error ErrorOf(std::uint32_t code, bool unknown, std::string message) {
-  return {static_cast<ErrorCode>(code), unknown ? Outcome::kUnknown : Outcome::kNotApplied,
-          std::move(message)};
-}
-
-}  // namespace
-
 runtime::Task<Result<std::string>> AskAsGuest(runtime::World* world, runtime::Address to,
                                               const NodeConfig* config, Method method,
                                               std::string body) {
@@ -120,15 +112,15 @@ runtime::Task<Result<std::string>> AskAsGuest(runtime::World* world, runtime::Ad
     if (!next) co_return std::unexpected(std::move(next.error()));
     if (*next && (*next)->type == static_cast<std::uint16_t>(FrameType::kRefusal)) {
       peer::Refusal refusal;
-      if (!refusal.ParseFromString((*next)->body)) co_return Fail(ErrorCode::kMalformed);
-      co_return std::unexpected(ErrorOf(refusal.error(), false, refusal.message()));
+      if (!refusal.ParseFromString(std::string((*next)->body)))
+        co_return Fail(ErrorCode::kMalformed);
+      co_return Fail(static_cast<ErrorCode>(refusal.error()), refusal.message());
     }
     if (*next) {
-      peer::Reply reply;
-      if (!reply.ParseFromString((*next)->body)) co_return Fail(ErrorCode::kMalformed);
-      if (reply.error() == 0) co_return std::move(*reply.mutable_body());
-      co_return std::unexpected(
-          ErrorOf(reply.error(), reply.outcome_unknown(), std::move(*reply.mutable_message())));
+      const auto reply = DecodePeerReply((*next)->body);
+      if (!reply) co_return Fail(ErrorCode::kMalformed);
+      if (!reply->body) co_return std::unexpected(reply->body.error());
+      co_return std::string(*reply->body);
     }
     COT_CO_ASSIGN(const std::size_t read, co_await stream->Read(bytes));
     if (read == 0) co_return FailUnknown(ErrorCode::kConnectionClosed);

@@ -4,8 +4,8 @@
 #include <chrono>
 #include <vector>
 
-#include "coterie/peer.pb.h"
 #include "node/host/bulk_connection.h"
+#include "node/host/call_codec.h"
 #include "node/host/call_trace.h"
 #include "node/host/shard_locator.h"
 #include "resilience/backoff.h"
@@ -33,35 +33,7 @@ bool CarriesClientRequest(Method method) {
          method == Method::kTables;
 }
 
-/// Frees the body, which the caller would otherwise hold until the reply.
-std::string EncodeCall(std::uint64_t id, Method method, ShardId shard, std::string body,
-                       const runtime::TraceContext& trace) {
-  peer::Call call;
-  if (trace) call.set_traceparent(runtime::FormatTraceParent(trace));
-  call.set_id(id);
-  call.set_method(static_cast<std::uint32_t>(method));
-  call.set_shard(shard.value);
-  call.set_body(std::move(body));
-  return call.SerializeAsString();
-}
-
-std::string EncodeReply(std::uint64_t id, Result<std::string> answer) {
-  if (!answer) return ErrorReply(id, answer.error());
-  peer::Reply reply;
-  reply.set_id(id);
-  reply.set_body(std::move(*answer));
-  return reply.SerializeAsString();
-}
 }  // namespace
-
-std::string ErrorReply(std::uint64_t id, const Error& error) {
-  peer::Reply reply;
-  reply.set_id(id);
-  reply.set_error(static_cast<std::uint32_t>(error.code));
-  reply.set_outcome_unknown(error.outcome == Outcome::kUnknown);
-  reply.set_message(error.message);
-  return reply.SerializeAsString();
-}
 
 PeerEndpoint::PeerEndpoint(runtime::World& world, NodeId self, std::size_t calls_max)
     : world_(world),
@@ -73,10 +45,18 @@ PeerEndpoint::PeerEndpoint(runtime::World& world, NodeId self, std::size_t calls
 
 std::size_t PeerEndpoint::index() const { return locator_ == nullptr ? 0 : locator_->index(); }
 
-void PeerEndpoint::OnShardCall(ShardId shard, Method method, CallHandler handler) {
+PeerEndpoint::ShardCalls& PeerEndpoint::CallsOf(ShardId shard) {
   auto& calls = on_shard_call_[shard];
   if (calls == nullptr) calls = std::make_unique<ShardCalls>();
-  calls->handlers[method] = std::move(handler);
+  return *calls;
+}
+
+void PeerEndpoint::OnShardCall(ShardId shard, Method method, CallHandler handler) {
+  CallsOf(shard).handlers[method] = std::move(handler);
+}
+
+void PeerEndpoint::OnSharedShardCall(ShardId shard, Method method, SharedCallHandler handler) {
+  CallsOf(shard).handlers[method] = std::move(handler);
 }
 
 void PeerEndpoint::RemoveShard(ShardId shard) { on_shard_call_.erase(shard); }
@@ -103,15 +83,19 @@ void PeerEndpoint::ReportLost(NodeId peer) {
 // ---- sending
 
 void PeerEndpoint::Send(NodeId to, FrameType type, std::string_view body, std::string_view rest) {
-  Enqueue(to, type, body, 0, rest);
+  Enqueue(to, type, {.first = body, .second = rest}, 0);
 }
 
-bool PeerEndpoint::Post(NodeId to, FrameType type, std::string body, std::uint32_t deadline_ms) {
-  if (to != self_) return Enqueue(to, type, body, deadline_ms);
+void PeerEndpoint::SendShared(NodeId to, FrameType type, const BufferChain& body) {
+  Enqueue(to, type, {.chain = &body}, 0);
+}
+
+bool PeerEndpoint::Post(NodeId to, FrameType type, BufferChain body, std::uint32_t deadline_ms) {
+  if (to != self_) return Enqueue(to, type, {.chain = &body}, deadline_ms);
   net::Frame frame;
   frame.type = static_cast<std::uint16_t>(type);
   frame.deadline_ms = deadline_ms;
-  frame.body = std::move(body);
+  frame.body = std::move(body).Flatten();
   serving_.Spawn(Loop(std::move(frame)));
   return true;
 }
@@ -125,8 +109,9 @@ runtime::Task<void> PeerEndpoint::Loop(net::Frame frame) {
   }
 }
 
-runtime::Task<Result<std::string>> PeerEndpoint::Call(NodeId to, Method method, std::string body,
-                                                      Instant deadline, ShardId shard) {
+template <class Body>
+runtime::Task<Result<Body>> PeerEndpoint::CallFor(NodeId to, Method method, BufferChain body,
+                                                  Instant deadline, ShardId shard) {
   if (calls_.size() >= calls_max_) co_return Fail(ErrorCode::kOverloaded, "calls between nodes");
   const auto left = std::chrono::duration_cast<std::chrono::milliseconds>(deadline - world_.Now());
   if (left.count() <= 0) co_return Fail(ErrorCode::kTimedOut);
@@ -136,8 +121,9 @@ runtime::Task<Result<std::string>> PeerEndpoint::Call(NodeId to, Method method, 
   runtime::Span span(world_.executor(), waits, "call", runtime::SpanKind::kClient);
   DescribeCall(span, method, to, shard);
   const bool propagates = span && world_.tracer().propagates();
-  std::string call = EncodeCall(id, method, shard, std::move(body),
-                                propagates ? waits->trace() : runtime::TraceContext());
+  const std::string traceparent =
+      propagates && waits->trace() ? runtime::FormatTraceParent(waits->trace()) : std::string();
+  BufferChain call = EncodePeerCall({id, method, shard, traceparent}, std::move(body));
   const auto left_ms = static_cast<std::uint32_t>(std::min(left, kCallTimeoutMax).count());
   const bool bulk = IsBulkMethod(method) && to != self_;
   const bool sent = bulk ? EnqueueBulk(to, std::move(call), left_ms)
@@ -146,7 +132,7 @@ runtime::Task<Result<std::string>> PeerEndpoint::Call(NodeId to, Method method, 
     span.Fail(ErrorCode::kConnectFailed);
     co_return Fail(ErrorCode::kConnectFailed, "no connection to that node");
   }
-  runtime::Slot<Result<std::string>> slot(world_.executor());
+  runtime::Slot<Result<Buffer>> slot(world_.executor());
   struct Registration {  // withdrawn also when this frame is destroyed
     PeerEndpoint& owner;
     std::uint64_t id;
@@ -158,7 +144,18 @@ runtime::Task<Result<std::string>> PeerEndpoint::Call(NodeId to, Method method, 
   runtime::NoteWait(waits, runtime::Waits::For::kNothing, world_.Now());
   if (!answer) answer.emplace(FailUnknown(ErrorCode::kTimedOut, "no answer from the other node"));
   span.FailIfError(*answer);
-  co_return std::move(*answer);
+  if (!*answer) co_return std::unexpected(std::move(answer->error()));
+  co_return Body(std::move(**answer));
+}
+
+runtime::Task<Result<std::string>> PeerEndpoint::Call(NodeId to, Method method, std::string body,
+                                                      Instant deadline, ShardId shard) {
+  return CallFor<std::string>(to, method, BufferChain(std::move(body)), deadline, shard);
+}
+
+runtime::Task<Result<Buffer>> PeerEndpoint::CallShared(NodeId to, Method method, BufferChain body,
+                                                       Instant deadline, ShardId shard) {
+  return CallFor<Buffer>(to, method, std::move(body), deadline, shard);
 }
 
 void PeerEndpoint::FailCalls(NodeId to, bool only_bulk) {
@@ -221,18 +218,18 @@ void PeerEndpoint::OnFrame(NodeId from, const net::Frame& frame) {
 }
 
 void PeerEndpoint::OnCallFrame(NodeId from, const net::Frame& frame) {
-  peer::Call parsed;
-  if (!parsed.ParseFromString(frame.body)) return;
+  const auto parsed = DecodePeerCall(frame.body);
+  if (!parsed) return;
   const std::chrono::milliseconds timeout(frame.deadline_ms);
   IncomingCall call{
       .from = from,
-      .id = parsed.id(),
-      .method = static_cast<Method>(parsed.method()),
-      .shard = ShardId(parsed.shard()),
-      .body = std::move(*parsed.mutable_body()),
+      .id = parsed->id,
+      .method = parsed->method,
+      .shard = parsed->shard,
+      .body = frame.body.SliceOrCopy(parsed->body),
       .deadline = world_.Now() + (timeout.count() == 0 ? kDefaultCallTimeout : timeout)};
-  if (!parsed.traceparent().empty()) {
-    const auto parent = runtime::ParseTraceParent(parsed.traceparent());
+  if (!parsed->traceparent.empty()) {
+    const auto parent = runtime::ParseTraceParent(parsed->traceparent);
     if (parent) call.trace = world_.tracer().Continue(*parent, world_.Now());
   }
   if (locator_ != nullptr && locator_->IsHeld(call.shard)) {
@@ -269,7 +266,7 @@ void PeerEndpoint::Route(IncomingCall call, bool forwarded) {
     }
     code = ErrorCode::kOverloaded;
   }
-  Post(call.from, FrameType::kReply, ErrorReply(call.id, {code, Outcome::kNotApplied, {}}), 0);
+  Post(call.from, FrameType::kReply, EncodePeerError(call.id, {code, Outcome::kNotApplied, {}}), 0);
 }
 
 // It only tests the budget. A reservation would be a second large account beside the handler's own,
@@ -285,28 +282,30 @@ Status PeerEndpoint::AdmitForwarded(std::size_t bytes) {
 }
 
 // Heartbeats and small calls are never behind more than two large replies.
-bool PeerEndpoint::TryReply(NodeId to, std::string_view reply) {
+bool PeerEndpoint::TryReply(NodeId to, const BufferChain& reply) {
   constexpr std::size_t kLargeReplyBytes = std::size_t{1} << 20;
   if (reply.size() > kLargeReplyBytes && QueuedBytes(to) > kLargeReplyBytes) return false;
-  return Enqueue(to, FrameType::kReply, reply, 0);
+  return Enqueue(to, FrameType::kReply, {.chain = &reply}, 0);
 }
 
-runtime::Task<void> PeerEndpoint::Serve(IncomingCall call, CallHandler* handler) {
+template <class Body, class Handler>
+runtime::Task<void> PeerEndpoint::ServeWith(IncomingCall call, Handler* handler) {
   const bool forwarded = call.from != self_ && CarriesClientRequest(call.method);
   if (const Status admitted = forwarded ? AdmitForwarded(call.body.size()) : Ok(); !admitted) {
-    Post(call.from, FrameType::kReply, ErrorReply(call.id, admitted.error()), 0);
+    Post(call.from, FrameType::kReply, EncodePeerError(call.id, admitted.error()), 0);
     co_return;
   }
   const TransitMemory::Held held(forwarded ? forwarded_memory_ : transit_memory_,
                                  kServedCopies * call.body.size());
-  auto served = (*handler)(call.from, std::move(call.body), call.deadline);
+  auto served = (*handler)(call.from, Body(std::exchange(call.body, {})), call.deadline);
   if (call.trace) {
     served = ServeTraced(&world_.executor(), call.trace, call.method, call.from, call.shard,
                          std::move(served));
   }
   auto answer = co_await std::move(served);
   served = {};  // frees the request
-  std::string reply = EncodeReply(call.id, std::move(answer));
+  BufferChain reply = answer ? EncodePeerReply(call.id, BufferChain(std::move(*answer)))
+                             : EncodePeerError(call.id, answer.error());
   if (call.from == self_) {
     Post(call.from, FrameType::kReply, std::move(reply), 0);
     co_return;
@@ -319,35 +318,37 @@ runtime::Task<void> PeerEndpoint::Serve(IncomingCall call, CallHandler* handler)
   for (bool replaced = false; connected(call.from) && world_.Now() < call.deadline;) {
     co_await runtime::Sleep(world_.executor(), backoff.Next());
     if (world_.Now() >= give_up && !std::exchange(replaced, true)) {
-      reply = ErrorReply(call.id, {ErrorCode::kOverloaded, Outcome::kUnknown,
-                                   "the other node could not send its reply"});
+      reply = EncodePeerError(call.id, {ErrorCode::kOverloaded, Outcome::kUnknown,
+                                        "the other node could not send its reply"});
       waiting.Resize(0);
     }
     if (TryReply(call.from, reply)) co_return;
   }
 }
 
-void PeerEndpoint::OnReplyFrame(NodeId from, std::string_view body) {
-  peer::Reply reply;
-  if (!reply.ParseFromArray(body.data(), static_cast<int>(body.size()))) return;
-  Result<std::string> result = std::move(*reply.mutable_body());
-  if (reply.error() != 0) {
-    result =
-        std::unexpected(Error{static_cast<ErrorCode>(reply.error()),
-                              reply.outcome_unknown() ? Outcome::kUnknown : Outcome::kNotApplied,
-                              std::move(*reply.mutable_message())});
+runtime::Task<void> PeerEndpoint::Serve(IncomingCall call, AnyCallHandler* handler) {
+  if (auto* const shared = std::get_if<SharedCallHandler>(handler)) {
+    return ServeWith<Buffer>(std::move(call), shared);
   }
-  const std::size_t caller = reply.id() % kReactorIndexes;
-  if (caller == index()) return Resolve(from, reply.id(), std::move(result));
+  return ServeWith<std::string>(std::move(call), &std::get<CallHandler>(*handler));
+}
+
+void PeerEndpoint::OnReplyFrame(NodeId from, const Buffer& body) {
+  auto reply = DecodePeerReply(body);
+  if (!reply) return;
+  Result<Buffer> result = reply->body ? Result<Buffer>(body.SliceOrCopy(*reply->body))
+                                      : std::unexpected(std::move(reply->body.error()));
+  const std::size_t caller = reply->id % kReactorIndexes;
+  if (caller == index()) return Resolve(from, reply->id, std::move(result));
   if (locator_ == nullptr || caller >= locator_->count()) return;
   const Reactor& there = locator_->reactor(caller);
   there.lane->Post(
-      [endpoint = there.endpoint, from, id = reply.id(), result = std::move(result)]() mutable {
+      [endpoint = there.endpoint, from, id = reply->id, result = std::move(result)]() mutable {
         endpoint->Resolve(from, id, std::move(result));
       });
 }
 
-void PeerEndpoint::Resolve(NodeId from, std::uint64_t id, Result<std::string> result) {
+void PeerEndpoint::Resolve(NodeId from, std::uint64_t id, Result<Buffer> result) {
   const auto pending = calls_.find(id);
   if (pending == calls_.end() || pending->second.to != from) return;
   pending->second.slot->Set(std::move(result));
@@ -402,10 +403,11 @@ runtime::Task<bool> PeerEndpoint::ReadFrames(NodeId from, runtime::Stream* strea
     const auto next = decoder->Next();
     if (!next) co_return false;
     if (!*next) {
-      const auto read = co_await stream->Read(buffer);
+      const std::span<char> space = decoder->ReadSpace(buffer);
+      const auto read = co_await stream->Read(space);
       if (!read || *read == 0) co_return false;
       *heard = true;
-      decoder->Feed(std::string_view(buffer.data(), *read));
+      decoder->Feed(std::string_view(space.data(), *read));
       received.Resize(decoder->buffer_bytes());
       GrowIfFilled(buffer, *read, kReactorReadBytesMax);
     } else if (static_cast<FrameType>((*next)->type) == FrameType::kGoodbye) {

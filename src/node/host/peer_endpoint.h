@@ -8,6 +8,7 @@
 #include <string>
 #include <string_view>
 #include <utility>
+#include <variant>
 #include <vector>
 
 #include "net/frame.h"
@@ -30,6 +31,11 @@ class ShardLocator;
 /// Subclasses own the outgoing connections.
 class PeerEndpoint : public Peers {
  public:
+  /// Handlers that may keep a large body, or respond with one, without a copy.
+  using SharedMessageHandler = std::function<void(NodeId from, const Buffer& body)>;
+  using SharedCallHandler =
+      std::function<runtime::Task<Result<BufferChain>>(NodeId from, Buffer body, Instant deadline)>;
+
   /// `calls_max`: of calls that are awaited at once.
   PeerEndpoint(runtime::World& world, NodeId self, std::size_t calls_max);
 
@@ -40,11 +46,15 @@ class PeerEndpoint : public Peers {
   void OnMessage(FrameType type, MessageHandler handler) override {
     on_message_[type] = std::move(handler);
   }
+  void OnSharedMessage(FrameType type, SharedMessageHandler handler) {
+    on_message_[type] = std::move(handler);
+  }
   void OnCall(Method method, CallHandler handler) override {
     on_call_[method] = std::move(handler);
   }
   /// For calls that name `shard`, before those of OnCall; may be set at any time.
   void OnShardCall(ShardId shard, Method method, CallHandler handler);
+  void OnSharedShardCall(ShardId shard, Method method, SharedCallHandler handler);
   /// Takes a shard's handlers away and ends the calls under way in them: their callers get no
   /// reply. Not from inside one of them.
   void RemoveShard(ShardId shard);
@@ -58,6 +68,10 @@ class PeerEndpoint : public Peers {
   void Send(NodeId to, FrameType type, std::string_view body, std::string_view rest = {}) override;
   runtime::Task<Result<std::string>> Call(NodeId to, Method method, std::string body,
                                           Instant deadline, ShardId shard = {}) override;
+  /// As Send, but the queue shares the references of `body`.
+  void SendShared(NodeId to, FrameType type, const BufferChain& body);
+  runtime::Task<Result<Buffer>> CallShared(NodeId to, Method method, BufferChain body,
+                                           Instant deadline, ShardId shard) override;
 
   /// For what this reactor holds to send it to other nodes, or has received from them.
   TransitMemory& transit_memory() { return transit_memory_; }
@@ -68,10 +82,10 @@ class PeerEndpoint : public Peers {
   static constexpr int kReactorSilentPings = 5;
 
   /// To another node. False if the frame was dropped for sure.
-  virtual bool Enqueue(NodeId to, FrameType type, std::string_view body, std::uint32_t deadline_ms,
-                       std::string_view rest = {}) = 0;
+  virtual bool Enqueue(NodeId to, FrameType type, const net::FrameBody& body,
+                       std::uint32_t deadline_ms) = 0;
   /// The same for the body of a kCall frame that goes on the bulk connection.
-  virtual bool EnqueueBulk(NodeId to, std::string call, std::uint32_t deadline_ms) = 0;
+  virtual bool EnqueueBulk(NodeId to, BufferChain call, std::uint32_t deadline_ms) = 0;
   /// Of the frames that wait for this reactor's connection to a peer.
   virtual std::size_t QueuedBytes(NodeId to) const = 0;
   /// Whether frames for the peer wait for a connection, and are discarded if it cannot be opened.
@@ -103,41 +117,48 @@ class PeerEndpoint : public Peers {
 
  private:
   friend class Transport;  // the first reactor's endpoint, which acts on the others
+  using AnyCallHandler = std::variant<CallHandler, SharedCallHandler>;
   struct ShardCalls {
-    std::map<Method, CallHandler> handlers;
+    std::map<Method, AnyCallHandler> handlers;
     runtime::Scope answers;
   };
   struct PendingCall {
     NodeId to;
     bool bulk;
     bool unsent;
-    runtime::Slot<Result<std::string>>* slot;
+    runtime::Slot<Result<Buffer>>* slot;
   };
   struct IncomingCall {
     NodeId from;
     std::uint64_t id;
     Method method;
     ShardId shard;
-    std::string body;
+    Buffer body;
     Instant deadline;
     runtime::TraceContext trace{};
   };
 
   std::size_t index() const;
+  ShardCalls& CallsOf(ShardId shard);
+  template <class Body>
+  runtime::Task<Result<Body>> CallFor(NodeId to, Method method, BufferChain body, Instant deadline,
+                                      ShardId shard);
   /// As Enqueue, but calls and replies may also go to this node.
-  bool Post(NodeId to, FrameType type, std::string body, std::uint32_t deadline_ms);
+  bool Post(NodeId to, FrameType type, BufferChain body, std::uint32_t deadline_ms);
   runtime::Task<void> Loop(net::Frame frame);
   void OnCallFrame(NodeId from, const net::Frame& frame);
   /// `forwarded`: by another reactor. It is served or refused here, so that it cannot circle.
   void Route(IncomingCall call, bool forwarded);
   runtime::Task<void> RouteWhenReleased(IncomingCall call);
-  runtime::Task<void> Serve(IncomingCall call, CallHandler* handler);
+  runtime::Task<void> Serve(IncomingCall call, AnyCallHandler* handler);
+  template <class Body, class Handler>
+  runtime::Task<void> ServeWith(IncomingCall call, Handler* handler);
   /// False: the send queue has to become shorter first, or there is no connection.
-  bool TryReply(NodeId to, std::string_view reply);
+  bool TryReply(NodeId to, const BufferChain& reply);
   /// Whether the budget allows a large forwarded request. Error kOverloaded (not applied).
   Status AdmitForwarded(std::size_t bytes);
-  void OnReplyFrame(NodeId from, std::string_view body);
-  void Resolve(NodeId from, std::uint64_t id, Result<std::string> result);
+  void OnReplyFrame(NodeId from, const Buffer& body);
+  void Resolve(NodeId from, std::uint64_t id, Result<Buffer> result);
   runtime::Task<void> ReadConnection(NodeId from, std::size_t sender,
                                      std::unique_ptr<runtime::MovingStream> moving,
                                      net::FrameDecoder decoder);
@@ -152,8 +173,8 @@ class PeerEndpoint : public Peers {
   TransitMemory transit_memory_;
   TransitMemory forwarded_memory_;  // clients' requests from other nodes that are being served
   ShardLocator* locator_ = nullptr;
-  std::map<FrameType, MessageHandler> on_message_;
-  std::map<Method, CallHandler> on_call_;
+  std::map<FrameType, SharedMessageHandler> on_message_;
+  std::map<Method, AnyCallHandler> on_call_;
   std::map<ShardId, std::unique_ptr<ShardCalls>> on_shard_call_;
   std::function<void(NodeId)> on_lost_;
   std::uint64_t next_call_;  // begins anywhere: a reply may outlive the process that called
@@ -162,8 +183,5 @@ class PeerEndpoint : public Peers {
   std::map<std::pair<NodeId, std::size_t>, runtime::Stream*> incoming_;
   runtime::Scope serving_;  // last: its tasks use everything above
 };
-
-/// The body of a kReply frame that says what went wrong.
-std::string ErrorReply(std::uint64_t id, const Error& error);
 
 }  // namespace coterie::node

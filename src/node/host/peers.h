@@ -3,7 +3,9 @@
 #include <functional>
 #include <string>
 #include <string_view>
+#include <utility>
 
+#include "base/buffer.h"
 #include "base/ids.h"
 #include "base/status.h"
 #include "base/time.h"
@@ -36,6 +38,14 @@ class Peers {
   /// the method is a shard's and the other has no replica of `shard`.
   virtual runtime::Task<Result<std::string>> Call(NodeId to, Method method, std::string body,
                                                   Instant deadline, ShardId shard = {}) = 0;
+  /// As Call, and the same on the wire, but large bodies are not copied. This default copies.
+  virtual runtime::Task<Result<Buffer>> CallShared(NodeId to, Method method, BufferChain body,
+                                                   Instant deadline, ShardId shard) {
+    std::string request = std::move(body).ToString();
+    auto reply = co_await Call(to, method, std::move(request), deadline, shard);
+    if (!reply) co_return std::unexpected(std::move(reply.error()));
+    co_return Buffer(std::move(*reply));
+  }
 
   virtual bool connected(NodeId peer) const = 0;
 };

@@ -105,12 +105,12 @@ std::size_t ReactorTransport::QueuedBytes(NodeId to) const {
   return found == links_.end() ? 0 : found->second->queue.size();
 }
 
-bool ReactorTransport::Enqueue(NodeId to, FrameType type, std::string_view body,
-                               std::uint32_t deadline_ms, std::string_view rest) {
+bool ReactorTransport::Enqueue(NodeId to, FrameType type, const net::FrameBody& body,
+                               std::uint32_t deadline_ms) {
   const auto found = links_.find(to);
   if (found == links_.end()) return false;
   Link& link = *found->second;
-  const std::size_t bytes = body.size() + rest.size();
+  const std::size_t bytes = body.size();
   if (link.state.connected) NoteUse(to, link);
   if (link.stream != nullptr && !link.lost && !link.closing && !link.state.faulty) {
     Traffic& traffic = CountersOf(link);
@@ -120,8 +120,7 @@ bool ReactorTransport::Enqueue(NodeId to, FrameType type, std::string_view body,
     }
     ++traffic.sent_messages;
     traffic.sent_bytes += bytes;
-    link.queue.Push({.type = static_cast<std::uint16_t>(type), .deadline_ms = deadline_ms}, body,
-                    rest);
+    link.queue.Push({.type = static_cast<std::uint16_t>(type), .deadline_ms = deadline_ms}, body);
     link.wake.NotifyAll();
     return true;
   }
@@ -132,16 +131,13 @@ bool ReactorTransport::Enqueue(NodeId to, FrameType type, std::string_view body,
   }
   runtime::Lane& first_lane = *locator()->reactor(0).lane;
   if (first_lane.full()) return false;
-  std::string whole;
-  whole.reserve(bytes);
-  whole.append(body).append(rest);
-  first_lane.Post([&first = first_, to, type, deadline_ms, whole = std::move(whole)] {
-    first.Enqueue(to, type, whole, deadline_ms, {});
+  first_lane.Post([&first = first_, to, type, deadline_ms, whole = body.ToChain()] {
+    first.Enqueue(to, type, {.chain = &whole}, deadline_ms);
   });
   return true;
 }
 
-bool ReactorTransport::EnqueueBulk(NodeId to, std::string call, std::uint32_t deadline_ms) {
+bool ReactorTransport::EnqueueBulk(NodeId to, BufferChain call, std::uint32_t deadline_ms) {
   if (!connected(to)) return false;
   locator()->reactor(0).lane->Post(
       [&first = first_, to, deadline_ms, call = std::move(call)]() mutable {
@@ -185,7 +181,7 @@ runtime::Task<void> ReactorTransport::WriteUntilClosed(NodeId to, Link* link) {
       continue;
     }
     co_await runtime::Yield(world().executor());  // all frames of this turn leave in one write
-    const Status written = co_await link->stream->Write(link->queue.Take());
+    const Status written = co_await link->stream->WriteChain(link->queue.Take());
     link->queue.Written();
     if (!written) link->lost = true;
   }

@@ -46,9 +46,9 @@ class ReactorTransport final : public PeerEndpoint {
     std::uint64_t dropped = 0;
   };
 
-  bool Enqueue(NodeId to, FrameType type, std::string_view body, std::uint32_t deadline_ms,
-               std::string_view rest) override;
-  bool EnqueueBulk(NodeId to, std::string call, std::uint32_t deadline_ms) override;
+  bool Enqueue(NodeId to, FrameType type, const net::FrameBody& body,
+               std::uint32_t deadline_ms) override;
+  bool EnqueueBulk(NodeId to, BufferChain call, std::uint32_t deadline_ms) override;
   std::size_t QueuedBytes(NodeId to) const override;
   bool NoteReceived(NodeId from, std::size_t bytes) override;
 

@@ -1,7 +1,6 @@
 #pragma once
 
 #include <cstddef>
-#include <string>
 #include <string_view>
 #include <utility>
 
@@ -20,19 +19,19 @@ class SendQueue {
   /// Without the frames that are being written.
   std::size_t size() const { return frames_.size(); }
 
-  /// The frame's body is `body` and then `rest`.
-  void Push(const net::FrameHead& head, std::string_view body, std::string_view rest = {}) {
-    net::EncodeFrame(head, body, frames_, rest);
+  void Push(const net::FrameHead& head, const net::FrameBody& body) {
+    net::EncodeFrame(head, body, frames_);
     Count();
   }
   void PushFront(const net::FrameHead& head, std::string_view body) {
-    std::string first;
-    net::EncodeFrame(head, body, first);
-    frames_.insert(0, first);
+    BufferChain all;
+    net::EncodeFrame(head, {.first = body}, all);
+    all.Append(frames_);
+    frames_ = std::move(all);
     Count();
   }
   /// Takes all frames for one write. They count until Written or Clear.
-  std::string Take() {
+  BufferChain Take() {
     writing_ = frames_.size();
     return std::exchange(frames_, {});
   }
@@ -41,14 +40,14 @@ class SendQueue {
     Count();
   }
   void Clear() {
-    std::string().swap(frames_);
+    const BufferChain dropped = Take();
     Written();
   }
 
  private:
   void Count() { held_.Resize(frames_.size() + writing_); }
 
-  std::string frames_;
+  BufferChain frames_;
   std::size_t writing_ = 0;
   TransitMemory::Held held_;
 };

@@ -39,7 +39,10 @@ class MemoryInTransit : public ::testing::Test {
   runtime::Task<void> Main(std::size_t index, runtime::World* world) {
     world->memory().pool()->SetLimit(16 * kMiB);
     Transport transport(*world, members_[index].id, 1, members_, {});
-    transport.OnMessage(FrameType::kRaft, [this](NodeId, std::string_view) { ++messages_; });
+    transport.OnMessage(FrameType::kRaft, [this](NodeId, std::string_view body) {
+      ++messages_;
+      EXPECT_GE(Charged(1), body.size());
+    });
     transport.OnCall(Method::kTables, [this, world](NodeId, const std::string&, Instant deadline) {
       return Hold(world, deadline);
     });
@@ -99,7 +102,6 @@ TEST_F(MemoryInTransit, QueuedMessagesCountUntilTheyAreDelivered) {
   for (int i = 0; i < 5; ++i) ends_[0].transport->Send(NodeId(2), FrameType::kRaft, message);
   EXPECT_EQ(Charged(0), 20 * kMiB);
   ASSERT_TRUE(sim_.RunUntil([&] { return messages_ == 5; }, 10s));
-  EXPECT_GE(Charged(1), 4 * kMiB);
   EXPECT_TRUE(sim_.RunUntil([&] { return Charged(0) == 0 && Charged(1) == 0; }, 10s));
 }
 

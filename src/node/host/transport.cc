@@ -201,7 +201,7 @@ runtime::Task<bool> Transport::RunConnection(Peer* peer) {
     }
     // Everything queued in this turn leaves in one write.
     co_await runtime::Yield(world_.executor());
-    auto written = co_await peer->stream->Write(peer->queue.Take());
+    auto written = co_await peer->stream->WriteChain(peer->queue.Take());
     peer->queue.Written();
     if (!written) peer->lost = true;
   }
@@ -299,7 +299,7 @@ runtime::Task<void> Transport::Ping(Peer* peer) {
     peer::Ping ping;
     ping.set_sent_ns(static_cast<std::uint64_t>(world_.BootNow().time_since_epoch().count()));
     peer->queue.Push({.type = static_cast<std::uint16_t>(FrameType::kPing)},
-                     ping.SerializeAsString());
+                     {.first = ping.SerializeAsString()});
     ++peer->pings_unanswered;
     peer->wake.NotifyAll();
     const bool slow = sparse() && silent == 0;
@@ -334,8 +334,8 @@ std::size_t Transport::QueuedBytes(NodeId to) const {
   return found == peers_.end() ? 0 : found->second->queue.size();
 }
 
-bool Transport::Enqueue(NodeId to, FrameType type, std::string_view body, std::uint32_t deadline_ms,
-                        std::string_view rest) {
+bool Transport::Enqueue(NodeId to, FrameType type, const net::FrameBody& body,
+                        std::uint32_t deadline_ms) {
   Peer* const found = Activate(to);
   if (found == nullptr) return false;
   Peer& peer = *found;
@@ -349,17 +349,15 @@ bool Transport::Enqueue(NodeId to, FrameType type, std::string_view body, std::u
   }
   if (peer.fault.cut) return true;  // as the network would: it looks sent
   if (peer.fault.delay > Duration::zero()) {
-    std::string whole(body);
-    whole += rest;
-    peer.loop.Spawn(SendLater(&peer, type, std::move(whole), deadline_ms, peer.fault.delay));
+    peer.loop.Spawn(SendLater(&peer, type, body.ToChain(), deadline_ms, peer.fault.delay));
     return true;
   }
-  return Push(peer, type, body, deadline_ms, rest);
+  return Push(peer, type, body, deadline_ms);
 }
 
-bool Transport::Push(Peer& peer, FrameType type, std::string_view body, std::uint32_t deadline_ms,
-                     std::string_view rest) {
-  const std::size_t bytes = body.size() + rest.size();
+bool Transport::Push(Peer& peer, FrameType type, const net::FrameBody& body,
+                     std::uint32_t deadline_ms) {
+  const std::size_t bytes = body.size();
   Traffic& traffic = peer.CountersIn(*this);
   if (peer.queue.size() + bytes > limits_.queue_bytes_max) {
     ++traffic.dropped;
@@ -367,16 +365,15 @@ bool Transport::Push(Peer& peer, FrameType type, std::string_view body, std::uin
   }
   ++traffic.sent_messages;
   traffic.sent_bytes += bytes;
-  peer.queue.Push({.type = static_cast<std::uint16_t>(type), .deadline_ms = deadline_ms}, body,
-                  rest);
+  peer.queue.Push({.type = static_cast<std::uint16_t>(type), .deadline_ms = deadline_ms}, body);
   peer.wake.NotifyAll();
   return true;
 }
 
-runtime::Task<void> Transport::SendLater(Peer* peer, FrameType type, std::string body,
+runtime::Task<void> Transport::SendLater(Peer* peer, FrameType type, BufferChain body,
                                          std::uint32_t deadline_ms, Duration delay) {
   co_await runtime::Sleep(world_.executor(), delay);
-  if (!peer->fault.cut && peer->Acquire(*this)) Push(*peer, type, body, deadline_ms);
+  if (!peer->fault.cut && peer->Acquire(*this)) Push(*peer, type, {.chain = &body}, deadline_ms);
 }
 
 void Transport::Tell(MetricSamples& out) const {

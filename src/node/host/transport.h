@@ -204,16 +204,15 @@ class Transport final : public PeerEndpoint {
   void OnRefusal(Peer* peer, std::string_view body);
   void OnPong(NodeId from, std::string_view body);
   std::string PongTo(std::string_view ping);
-  runtime::Task<void> SendLater(Peer* peer, FrameType type, std::string body,
+  runtime::Task<void> SendLater(Peer* peer, FrameType type, BufferChain body,
                                 std::uint32_t deadline_ms, Duration delay);
-  bool Enqueue(NodeId to, FrameType type, std::string_view body, std::uint32_t deadline_ms,
-               std::string_view rest) override;
-  bool EnqueueBulk(NodeId to, std::string call, std::uint32_t deadline_ms) override;
+  bool Enqueue(NodeId to, FrameType type, const net::FrameBody& body,
+               std::uint32_t deadline_ms) override;
+  bool EnqueueBulk(NodeId to, BufferChain call, std::uint32_t deadline_ms) override;
   std::size_t QueuedBytes(NodeId to) const override;
   bool IsConnecting(NodeId to) const override;
   bool NoteReceived(NodeId from, std::size_t bytes) override;
-  bool Push(Peer& peer, FrameType type, std::string_view body, std::uint32_t deadline_ms,
-            std::string_view rest = {});
+  bool Push(Peer& peer, FrameType type, const net::FrameBody& body, std::uint32_t deadline_ms);
   void Tell(MetricSamples& out) const;
 
   // transport_sparse.cc

@@ -5,6 +5,7 @@
 
 #include "base/assert.h"
 #include "coterie/peer.pb.h"
+#include "node/host/call_codec.h"
 #include "node/host/reactors.h"
 #include "node/host/transport_connections.h"
 #include "resilience/backoff.h"
@@ -81,7 +82,7 @@ Transport::Introduction Transport::Introduced(const net::Frame& frame) {
   const auto type = static_cast<FrameType>(frame.type);
   const bool of_reactor = type == FrameType::kReactorHello;
   if (type != FrameType::kHello && type != FrameType::kBulkHello && !of_reactor) return {};
-  if (!hello.ParseFromString(frame.body)) return {};
+  if (!hello.ParseFromArray(frame.body.data(), static_cast<int>(frame.body.size()))) return {};
   if (of_reactor != (hello.reactor() != 0) || hello.reactor() >= kReactorIndexes) return {};
   const NodeId from(hello.from());
   if (from == NodeId() && hello.to() == 0) {
@@ -151,23 +152,19 @@ runtime::Task<void> Transport::ServeGuest(Accepted* connection, net::FrameDecode
     auto next = decoder->Next();
     if (!next) co_return;
     if (*next) {
-      peer::Call call;
-      if ((*next)->type != static_cast<std::uint16_t>(FrameType::kCall) ||
-          !call.ParseFromString((*next)->body)) {
-        co_return;
-      }
-      const auto handler = on_guest_.find(static_cast<Method>(call.method()));
+      const auto call = DecodePeerCall((*next)->body);
+      if ((*next)->type != static_cast<std::uint16_t>(FrameType::kCall) || !call) co_return;
+      const auto handler = on_guest_.find(call->method);
       if (handler == on_guest_.end()) co_return;
       const Instant deadline = world_.Now() + kGuestPatience;
-      auto answer = co_await handler->second(NodeId(), std::move(*call.mutable_body()), deadline);
-      peer::Reply reply;
-      reply.set_id(call.id());
-      if (answer) reply.set_body(std::move(*answer));
-      std::string out;
-      net::EncodeFrame({.type = static_cast<std::uint16_t>(FrameType::kReply)},
-                       answer ? reply.SerializeAsString() : ErrorReply(call.id(), answer.error()),
+      std::string request(call->body);
+      auto answer = co_await handler->second(NodeId(), std::move(request), deadline);
+      const BufferChain reply = answer ? EncodePeerReply(call->id, BufferChain(std::move(*answer)))
+                                       : EncodePeerError(call->id, answer.error());
+      BufferChain out;
+      net::EncodeFrame({.type = static_cast<std::uint16_t>(FrameType::kReply)}, {.chain = &reply},
                        out);
-      auto written = co_await connection->stream->Write(std::move(out));
+      auto written = co_await connection->stream->WriteChain(std::move(out));
       if (!written) co_return;
       connection->stream->ShutdownWrite();
       (void)co_await connection->stream->Read(bytes);
@@ -211,10 +208,11 @@ runtime::Task<void> Transport::ReadLoop(std::unique_ptr<runtime::Stream> stream)
   std::vector<char> buffer(sparse() ? kSparseReadBytes : kStrangersReadBytes);
   TransitMemory::Held received(transit_memory());
   for (;;) {
-    auto read = co_await connection.stream->Read(buffer);
+    const std::span<char> space = decoder.ReadSpace(buffer);
+    auto read = co_await connection.stream->Read(space);
     if (!read || *read == 0) co_return OnHungUp(connection);
     connection.heard = true;
-    decoder.Feed(std::string_view(buffer.data(), *read));
+    decoder.Feed(std::string_view(space.data(), *read));
     received.Resize(decoder.buffer_bytes());
     if (connection.from != NodeId()) GrowIfFilled(buffer, *read, kReadBytes);
     for (;;) {
@@ -234,6 +232,7 @@ runtime::Task<void> Transport::ReadLoop(std::unique_ptr<runtime::Stream> stream)
         Introduction who = Introduced(frame);
         if (who.kind == Introduction::Kind::kPeer) {
           connection.stranger.Leave();
+          decoder.TrustSender();
           if (sparse()) connection.Uncount();
           Status known = Ok();
           if (on_introduced_) known = co_await on_introduced_(who.from, who.manifest);

@@ -8,7 +8,7 @@
 
 namespace coterie::node {
 
-bool Transport::EnqueueBulk(NodeId to, std::string call, std::uint32_t deadline_ms) {
+bool Transport::EnqueueBulk(NodeId to, BufferChain call, std::uint32_t deadline_ms) {
   Peer* const peer = Activate(to);
   return peer != nullptr && peer->EnqueueBulk(*this, std::move(call), deadline_ms);
 }
@@ -21,7 +21,7 @@ BulkConnection::Options Transport::Peer::ConnectOptions(const Transport& owner) 
           .hello = Hello(owner)};
 }
 
-bool Transport::Peer::EnqueueBulk(Transport& owner, std::string call, std::uint32_t deadline_ms) {
+bool Transport::Peer::EnqueueBulk(Transport& owner, BufferChain call, std::uint32_t deadline_ms) {
   if (!Acquire(owner)) return false;
   if (fault.cut) return true;  // as on a real network, it looks sent
   if (fault.delay == Duration::zero()) return PushBulk(owner, call, deadline_ms);
@@ -29,13 +29,14 @@ bool Transport::Peer::EnqueueBulk(Transport& owner, std::string call, std::uint3
   return true;
 }
 
-runtime::Task<void> Transport::Peer::SendBulkLater(Transport* owner, std::string call,
+runtime::Task<void> Transport::Peer::SendBulkLater(Transport* owner, BufferChain call,
                                                    std::uint32_t deadline_ms) {
   co_await runtime::Sleep(owner->world_.executor(), fault.delay);
   if (!fault.cut && Acquire(*owner)) PushBulk(*owner, call, deadline_ms);
 }
 
-bool Transport::Peer::PushBulk(Transport& owner, std::string_view call, std::uint32_t deadline_ms) {
+bool Transport::Peer::PushBulk(Transport& owner, const BufferChain& call,
+                               std::uint32_t deadline_ms) {
   const Limits& limits = owner.limits_;
   if (bulk == nullptr || bulk->closed()) {
     BulkConnection::Options options = ConnectOptions(owner);
@@ -50,10 +51,10 @@ bool Transport::Peer::PushBulk(Transport& owner, std::string_view call, std::uin
   }
   ++counters.sent_messages;
   counters.sent_bytes += call.size();
-  std::string frame;
+  BufferChain frame;
   net::EncodeFrame(
-      {.type = static_cast<std::uint16_t>(FrameType::kCall), .deadline_ms = deadline_ms}, call,
-      frame);
+      {.type = static_cast<std::uint16_t>(FrameType::kCall), .deadline_ms = deadline_ms},
+      {.chain = &call}, frame);
   bulk->Push(std::move(frame));
   return true;
 }

@@ -35,9 +35,9 @@ struct Transport::Peer {
   bool Acquire(Transport& owner);
   Traffic& CountersIn(Transport& owner) { return owner.sparse() ? owner.total_ : traffic; }
   /// Sends the body of a kCall frame on the bulk connection. False if it was dropped for sure.
-  bool EnqueueBulk(Transport& owner, std::string call, std::uint32_t deadline_ms);
-  runtime::Task<void> SendBulkLater(Transport* owner, std::string call, std::uint32_t deadline_ms);
-  bool PushBulk(Transport& owner, std::string_view call, std::uint32_t deadline_ms);
+  bool EnqueueBulk(Transport& owner, BufferChain call, std::uint32_t deadline_ms);
+  runtime::Task<void> SendBulkLater(Transport* owner, BufferChain call, std::uint32_t deadline_ms);
+  bool PushBulk(Transport& owner, const BufferChain& call, std::uint32_t deadline_ms);
 
   MemberConfig member;
   std::optional<runtime::Address> told;        // where it said to be

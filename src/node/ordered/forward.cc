@@ -3,6 +3,7 @@
 #include <cstdint>
 
 #include "coterie/peer.pb.h"
+#include "node/host/call_codec.h"
 #include "runtime/lane.h"
 #include "runtime/span.h"
 #include "storage/write_stall.h"
@@ -34,22 +35,34 @@ runtime::Task<void> TraceEntry(runtime::World* world, RaftReplica* replica, Prop
 
 }  // namespace
 
+Result<NodeId> RaftReplica::RemoteLeader() {
+  const NodeId leader = LeaderToAsk();
+  if (leader == NodeId()) return Fail(ErrorCode::kNoLeader);
+  // It was elected, and does not serve yet.
+  if (leader == options_.raft.self) return Fail(ErrorCode::kNotLeader);
+  return leader;
+}
+
 // Not a coroutine, so that forwarding costs no frame beyond the RPC's.
 runtime::Task<Result<std::string>> RaftReplica::CallLeader(Method method, std::string body,
                                                            Instant deadline) {
-  const NodeId leader = LeaderToAsk();
-  if (leader == NodeId()) return runtime::Ready<std::string>(Fail(ErrorCode::kNoLeader));
-  // It was elected, and does not serve yet.
-  if (leader == options_.raft.self) return runtime::Ready<std::string>(Fail(ErrorCode::kNotLeader));
-  return transport_.Call(leader, method, std::move(body), deadline, options_.shard);
+  const Result<NodeId> leader = RemoteLeader();
+  if (!leader) return runtime::Ready<std::string>(std::unexpected(leader.error()));
+  return transport_.Call(*leader, method, std::move(body), deadline, options_.shard);
 }
 
-runtime::Task<Result<std::string>> RaftReplica::OnForwardProposal(NodeId, std::string body,
+runtime::Task<Result<Buffer>> RaftReplica::CallLeaderShared(Method method, BufferChain body,
+                                                            Instant deadline) {
+  const Result<NodeId> leader = RemoteLeader();
+  if (!leader) return runtime::Ready<Buffer>(std::unexpected(leader.error()));
+  return transport_.CallShared(*leader, method, std::move(body), deadline, options_.shard);
+}
+
+runtime::Task<Result<BufferChain>> RaftReplica::OnForwardProposal(NodeId, Buffer body,
                                                                   Instant deadline) {
-  peer::ForwardProposal request;
-  if (!request.ParseFromString(body) || !Split(request.command()))
-    co_return Fail(ErrorCode::kMalformed);
-  if (request.command().size() > options_.command_bytes_max + kProposalHeaderBytes)
+  const auto request = DecodeForwardProposal(body);
+  if (!request || !Split(request->payload)) co_return Fail(ErrorCode::kMalformed);
+  if (request->payload.size() > options_.command_bytes_max + kProposalHeaderBytes)
     co_return Fail(ErrorCode::kTooLarge, "command");
   if (leading() && HeedsStalls() && storage::WritersMustWait(world_)) {
     core_.Wake(world_.Now());  // the sender has woken up, and expects heartbeats
@@ -57,9 +70,9 @@ runtime::Task<Result<std::string>> RaftReplica::OnForwardProposal(NodeId, std::s
     COT_CO_TRY(co_await storage::AwaitWritable(world_, deadline));
   }
   if (frozen_ || !leading() || IsCutOff()) co_return Fail(ErrorCode::kNotLeader);
-  if (Term(request.term()) != core_.term()) co_return Fail(ErrorCode::kNotLeader);
-  COT_CO_TRY(CheckSpaceFor(request.command()));
-  auto index = core_.Propose(std::move(*request.mutable_command()), true);
+  if (request->term != core_.term()) co_return Fail(ErrorCode::kNotLeader);
+  COT_CO_TRY(CheckSpaceFor(request->payload));
+  auto index = core_.Propose(PayloadFrom(body, request->payload), true);
   if (!index) co_return std::unexpected(std::move(index.error()));
   peer::ProposalPlace place;
   place.set_term(core_.term().value);
@@ -70,7 +83,7 @@ runtime::Task<Result<std::string>> RaftReplica::OnForwardProposal(NodeId, std::s
     scope_.Spawn(runtime::Traced(trace, TraceEntry(&world_, this, &proposals_, entry)));
   }
   Schedule();
-  co_return place.SerializeAsString();
+  co_return BufferChain(place.SerializeAsString());
 }
 
 }  // namespace coterie::node

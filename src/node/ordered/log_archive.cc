@@ -29,7 +29,7 @@ LogArchive::LogArchive(runtime::World& world, const NodeConfig& config,
       progress_(world.executor()) {}
 
 std::uint64_t LogArchive::MemoryOf(const Block& block) {
-  return block.bytes + (block.last.index - block.previous.index) * kEntryMemoryBytes;
+  return block.pinned_bytes + (block.last.index - block.previous.index) * kEntryMemoryBytes;
 }
 
 std::uint64_t LogArchive::DiskOf(const Block& block) {
@@ -78,6 +78,7 @@ void LogArchive::Add(ShardId shard, Term previous_term, raft::EntryPtr entry) {
   const std::uint64_t before = MemoryOf(block);
   block.last = {entry->index, entry->term};
   block.bytes += entry->payload.size() + kRecordHeadBytes;
+  block.pinned_bytes += entry->payload.pinned_bytes();
   block.entries.push_back(std::move(entry));
   range.memory_bytes += MemoryOf(block) - before;
   memory_bytes_ += MemoryOf(block) - before;

@@ -27,7 +27,7 @@ struct LogPosition {
 struct LogRun {
   LogPosition previous;  ///< the entry before the first
   LogIndex last;
-  std::string records;  ///< as RecordsOf encodes them
+  BufferChain records;  ///< as RecordsOf encodes them
 };
 
 /// Committed entries that the Raft logs of this node have compacted while a member may still lack
@@ -81,6 +81,7 @@ class LogArchive {
     LogPosition previous;
     LogPosition last;
     std::uint64_t bytes = 0;
+    std::uint64_t pinned_bytes = 0;  // by the payloads of `entries`
     State state = State::kInMemory;
     std::vector<raft::EntryPtr> entries;  // until it is stored
   };
@@ -107,7 +108,7 @@ class LogArchive {
   runtime::Task<void> Work();
   runtime::Task<void> CheckSpace();
   runtime::Task<void> Store(BlockPtr block);
-  runtime::Task<Status> WriteFile(std::string path, std::string bytes);
+  runtime::Task<Status> WriteFile(std::string path, BufferChain bytes);
 
   runtime::World& world_;
   const NodeConfig& config_;

@@ -111,8 +111,8 @@ runtime::Task<void> LogArchive::Store(BlockPtr block) {
   disk_bytes_ += DiskOf(*block);
 
   const std::string name = NameOf(*block);
-  std::string bytes = RecordsOf(block->shard, block->entries);
-  PutFixed32(bytes, Crc32c(bytes, Crc32c(name)));
+  BufferChain bytes = RecordsOf(block->shard, block->entries);
+  PutFixed32(bytes.inline_bytes(), Crc32cOfChain(bytes, 0, Crc32c(name)));
   const Status written = co_await WriteFile(dir_ + "/" + name, std::move(bytes));
   if (block->state == Block::State::kDropped) {
     to_remove_.push_back(name);
@@ -124,12 +124,12 @@ runtime::Task<void> LogArchive::Store(BlockPtr block) {
   if (!written) Overflow(block->shard, Describe(written.error()));
 }
 
-runtime::Task<Status> LogArchive::WriteFile(std::string path, std::string bytes) {
+runtime::Task<Status> LogArchive::WriteFile(std::string path, BufferChain bytes) {
   if (!has_dir_) COT_CO_TRY(co_await world_.disk().MakeDir(dir_));
   has_dir_ = true;
   COT_CO_ASSIGN(const auto file,
                 co_await world_.disk().Open(std::move(path), runtime::Disk::Mode::kOpenOrCreate));
-  Status written = co_await file->Write(0, std::move(bytes));
+  Status written = co_await file->WriteChain(0, std::move(bytes));
   co_return written;
 }
 
@@ -146,8 +146,8 @@ Result<LogRun> LogArchive::ParseFile(const Block& block, std::string bytes, LogI
     COT_ASSIGN(const auto record, storage::wal::GetRecord(rest));
     previous = {record.index, record.term};
   }
-  bytes.erase(0, bytes.size() - rest.size());
-  return LogRun{previous, block.last.index, std::move(bytes)};
+  const std::size_t skipped = bytes.size() - rest.size();
+  return LogRun{previous, block.last.index, BufferChain(Buffer(std::move(bytes)).Slice(skipped))};
 }
 
 runtime::Task<Result<LogRun>> LogArchive::ReadAfter(ShardId shard, LogIndex index) {

@@ -30,7 +30,7 @@ constexpr std::size_t kUnsyncedRunsMax = 4;
 constexpr std::uint64_t kSmallSnapshotBytes = std::uint64_t{256} << 10;
 
 template <class Message>
-std::optional<Message> DecodeAs(std::string_view body) {
+std::optional<Message> DecodeAs(const Buffer& body) {
   auto decoded = DecodeRaft(body);
   Message* const message = decoded ? std::get_if<Message>(&decoded->message) : nullptr;
   if (message == nullptr) return std::nullopt;
@@ -39,10 +39,10 @@ std::optional<Message> DecodeAs(std::string_view body) {
 }  // namespace
 
 void LogReplay::Start() {
-  replica_.transport_.OnShardCall(replica_.options_.shard, Method::kLogEntries,
-                                  [this](NodeId from, std::string body, Instant deadline) {
-                                    return OnEntries(from, std::move(body), deadline);
-                                  });
+  replica_.transport_.OnSharedShardCall(replica_.options_.shard, Method::kLogEntries,
+                                        [this](NodeId from, Buffer body, Instant deadline) {
+                                          return OnEntries(from, std::move(body), deadline);
+                                        });
 }
 
 runtime::Task<Result<LogIndex>> LogReplay::Send(NodeId to) {
@@ -150,15 +150,15 @@ runtime::Task<Result<LogRun>> LogReplay::ReadAfter(LogIndex index) {
 
 runtime::Task<Result<raft::AppendEntriesReply>> LogReplay::Call(NodeId to, const LogRun* run) {
   const ShardId shard = replica_.options_.shard;
-  std::string body = EncodeAppendHead(shard, {.term = replica_.core_.term(),
-                                              .prev_log_index = run->previous.index,
-                                              .prev_log_term = run->previous.term,
-                                              .leader_commit = replica_.core_.commit_index()});
-  body += run->records;
+  BufferChain body(EncodeAppendHead(shard, {.term = replica_.core_.term(),
+                                            .prev_log_index = run->previous.index,
+                                            .prev_log_term = run->previous.term,
+                                            .leader_commit = replica_.core_.commit_index()}));
+  body.Append(run->records);
   const Instant deadline = replica_.world_.Now() + kReplayTimeout;
-  COT_CO_ASSIGN(
-      const std::string response,
-      co_await replica_.transport_.Call(to, Method::kLogEntries, std::move(body), deadline, shard));
+  COT_CO_ASSIGN(const Buffer response,
+                co_await replica_.transport_.CallShared(to, Method::kLogEntries, std::move(body),
+                                                        deadline, shard));
   const auto reply = DecodeAs<raft::AppendEntriesReply>(response);
   if (!reply) co_return Fail(ErrorCode::kMalformed, "response to log entries");
   co_return *reply;
@@ -179,7 +179,7 @@ runtime::Task<Result<raft::AppendEntriesReply>> LogReplay::CallWithRetry(NodeId 
 }
 
 /// A request without entries only asks about the log, and any member may send it.
-runtime::Task<Result<std::string>> LogReplay::OnEntries(NodeId from, std::string body,
+runtime::Task<Result<BufferChain>> LogReplay::OnEntries(NodeId from, Buffer body,
                                                         Instant deadline) {
   auto append = DecodeAs<raft::AppendEntries>(std::exchange(body, {}));
   if (!append) co_return Fail(ErrorCode::kMalformed, "log entries");
@@ -206,7 +206,7 @@ runtime::Task<Result<std::string>> LogReplay::OnEntries(NodeId from, std::string
                                        .success = agrees,
                                        .match_index = core.commit_index(),
                                        .hint_index = core.last_index()};
-  co_return EncodeRaft(replica_.options_.shard, reply);
+  co_return BufferChain(EncodeRaft(replica_.options_.shard, reply));
 }
 
 }  // namespace coterie::node

@@ -53,7 +53,7 @@ class SnapshotTransfer::LogReplay {
   runtime::Task<Result<raft::AppendEntriesReply>> Call(NodeId to, const LogRun* run);
   /// Retries for a while, as long as this replica leads in `term`.
   runtime::Task<Result<raft::AppendEntriesReply>> CallWithRetry(NodeId to, Term term, LogRun run);
-  runtime::Task<Result<std::string>> OnEntries(NodeId from, std::string body, Instant deadline);
+  runtime::Task<Result<BufferChain>> OnEntries(NodeId from, Buffer body, Instant deadline);
   /// From the archive or the log in memory. Error kNotFound.
   runtime::Task<Result<LogRun>> ReadAfter(LogIndex index);
   /// Whether the member's log agrees with this one up to `index`.

@@ -8,13 +8,27 @@
 
 namespace coterie::node {
 
-std::string WithHeader(ProposalId id, std::string_view command) {
-  std::string payload;
-  payload.reserve(kProposalHeaderBytes + command.size());
-  PutFixed64(payload, id.node.value);
-  PutFixed64(payload, id.number);
-  payload.append(command);
+MutableBuffer WithHeadroom(std::string_view command) {
+  MutableBuffer payload(kProposalHeaderBytes + command.size());
+  payload.Commit(kProposalHeaderBytes);
+  payload.Append(command);
   return payload;
+}
+
+Buffer FillHeader(ProposalId id, MutableBuffer payload) {
+  COT_ASSERT(payload.size() >= kProposalHeaderBytes);
+  StoreFixed64(payload.data(), id.node.value);
+  StoreFixed64(payload.data() + sizeof(std::uint64_t), id.number);
+  return payload.capacity() > 2 * payload.size() ? Buffer::Copy(payload.view()) : payload.Freeze();
+}
+
+Buffer WithHeader(ProposalId id, std::string_view command) {
+  return FillHeader(id, WithHeadroom(command));
+}
+
+Buffer PayloadFrom(const Buffer& message, std::string_view part) {
+  if (part.size() < BufferChain::kReferenceBytesMin) return Buffer::Copy(part);
+  return message.SliceOrCopy(part).Compact();
 }
 
 std::optional<SplitPayload> Split(std::string_view payload) {

@@ -7,6 +7,7 @@
 #include <string>
 #include <string_view>
 
+#include "base/buffer.h"
 #include "base/ids.h"
 #include "base/status.h"
 #include "model/state_machine.h"
@@ -23,7 +24,15 @@ struct ProposalId {
   std::uint64_t number = 0;
 };
 inline constexpr std::size_t kProposalHeaderBytes = 16;
-std::string WithHeader(ProposalId id, std::string_view command);
+/// A copy of `command` behind kProposalHeaderBytes that are not filled yet.
+MutableBuffer WithHeadroom(std::string_view command);
+/// Fills the first kProposalHeaderBytes of `payload`. It is copied only if most of its capacity is
+/// unused.
+Buffer FillHeader(ProposalId id, MutableBuffer payload);
+Buffer WithHeader(ProposalId id, std::string_view command);
+/// An entry's payload from a part of a received `message`. It shares the message's memory only if
+/// it is large and takes at least half of it.
+Buffer PayloadFrom(const Buffer& message, std::string_view part);
 struct SplitPayload {
   ProposalId id;
   std::string_view command;

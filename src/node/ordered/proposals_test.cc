@@ -140,7 +140,7 @@ TEST_F(ProposalsTest, WithdrawnWaiter) {
 }
 
 TEST(ProposalHeader, SplitsWhatItJoined) {
-  const std::string payload = WithHeader({NodeId(3), 99}, "command");
+  const Buffer payload = WithHeader({NodeId(3), 99}, "command");
   const auto split = Split(payload);
   ASSERT_TRUE(split.has_value());
   EXPECT_EQ(split->id.node, NodeId(3));

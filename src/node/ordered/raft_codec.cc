@@ -29,7 +29,7 @@ void ToProto(const raft::AppendEntries& m, peer::AppendEntries* to) {
     e->set_term(entry->term.value);
     e->set_index(entry->index.value);
     e->set_kind(static_cast<std::uint32_t>(entry->kind));
-    e->set_payload(entry->payload);
+    e->set_payload(entry->payload.data(), entry->payload.size());
   }
 }
 
@@ -101,7 +101,7 @@ std::optional<raft::AppendEntries> Convert(Term term, peer::AppendEntries& m) {
     if (!MayFollow(last, LogIndex(e.index()), e.kind(), e.payload())) return std::nullopt;
     out.entries.push_back(std::make_shared<const raft::Entry>(
         raft::Entry{Term(e.term()), LogIndex(e.index()), static_cast<raft::EntryKind>(e.kind()),
-                    std::move(*e.mutable_payload())}));
+                    Buffer(std::move(*e.mutable_payload()))}));
     last = LogIndex(e.index());
   }
   return out;
@@ -151,7 +151,8 @@ std::optional<raft::Message> Convert(peer::Raft& in) {
   return std::nullopt;
 }
 
-std::optional<DecodedRaft> DecodeAppend(std::string_view in) {
+/// `owner` holds `in`, or is empty.
+std::optional<DecodedRaft> DecodeAppend(std::string_view in, const Buffer& owner) {
   std::array<std::uint64_t, 7> head{};
   for (std::uint64_t& field : head) {
     const auto value = GetVarint(in);
@@ -181,7 +182,7 @@ std::optional<DecodedRaft> DecodeAppend(std::string_view in) {
     if (!MayFollow(last, record->index, record->kind, record->bytes)) return std::nullopt;
     message.entries.push_back(std::make_shared<const raft::Entry>(
         raft::Entry{record->term, record->index, static_cast<raft::EntryKind>(record->kind),
-                    std::string(record->bytes)}));
+                    PayloadFrom(owner, record->bytes)}));
     last = record->index;
   }
   return DecodedRaft{ShardId(shard), std::move(message), clock::HybridTime(*clock),
@@ -207,11 +208,12 @@ std::string EncodeAppendHead(ShardId shard, const raft::AppendEntries& message,
   return out;
 }
 
-std::string RecordsOf(ShardId shard, std::span<const raft::EntryPtr> entries) {
-  std::string out;
+BufferChain RecordsOf(ShardId shard, std::span<const raft::EntryPtr> entries) {
+  BufferChain out;
   for (const raft::EntryPtr& entry : entries) {
-    storage::wal::PutEntry(out, shard, entry->index, entry->term,
-                           static_cast<std::uint8_t>(entry->kind), entry->payload);
+    storage::wal::PutEntryHead(out.inline_bytes(), shard, entry->index, entry->term,
+                               static_cast<std::uint8_t>(entry->kind), entry->payload.size());
+    out.Append(entry->payload);
   }
   return out;
 }
@@ -225,12 +227,18 @@ std::string EncodeRaft(ShardId shard, const raft::Message& message, clock::Hybri
 }
 
 std::optional<DecodedRaft> DecodeRaft(std::string_view body) {
-  if (body.starts_with(kAppendWithRecords)) return DecodeAppend(body.substr(1));
+  if (body.starts_with(kAppendWithRecords)) return DecodeAppend(body.substr(1), {});
   peer::Raft in;
   if (!in.ParseFromArray(body.data(), static_cast<int>(body.size()))) return std::nullopt;
   auto message = Convert(in);
   if (!message) return std::nullopt;
   return DecodedRaft{ShardId(in.shard()), std::move(*message), clock::HybridTime(in.clock())};
+}
+
+std::optional<DecodedRaft> DecodeRaft(const Buffer& body) {
+  const std::string_view bytes = body.view();
+  return bytes.starts_with(kAppendWithRecords) ? DecodeAppend(bytes.substr(1), body)
+                                               : DecodeRaft(bytes);
 }
 
 std::string EncodeHardState(const StoredHardState& state) {

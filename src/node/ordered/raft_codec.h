@@ -22,7 +22,8 @@ std::string EncodeRaft(ShardId shard, const raft::Message& message, clock::Hybri
 std::string EncodeAppendHead(ShardId shard, const raft::AppendEntries& message,
                              clock::HybridTime clock = {}, bool awaited = true);
 /// The records of `entries`, one after the other, as WalBatch::PutEntry makes them.
-std::string RecordsOf(ShardId shard, std::span<const raft::EntryPtr> entries);
+/// Large payloads are shared.
+BufferChain RecordsOf(ShardId shard, std::span<const raft::EntryPtr> entries);
 
 struct DecodedRaft {
   ShardId shard;
@@ -32,6 +33,8 @@ struct DecodedRaft {
 };
 /// Of either form; nullopt if `body` is none (a newer version's, or damage past the checksum).
 std::optional<DecodedRaft> DecodeRaft(std::string_view body);
+/// The same, but an entry may share the memory of `body`, as PayloadFrom decides.
+std::optional<DecodedRaft> DecodeRaft(const Buffer& body);
 
 /// What the WAL keeps as a shard's hard state: Raft's own, and the configuration in force where the
 /// log was compacted.

@@ -5,6 +5,7 @@
 #include "base/random.h"
 #include "node/ordered/proposals.h"
 #include "storage/wal.h"
+#include "storage/wal_format.h"
 
 namespace coterie::node {
 namespace {
@@ -38,7 +39,7 @@ TEST(RaftCodec, CarriesAClock) {
   const raft::AppendEntries sent{Term(9), LogIndex(4), Term(2), LogIndex(3), 77, {EntryAt(5, "x")}};
   const std::string whole = EncodeRaft(ShardId(8), sent, now);
   const std::string head = EncodeAppendHead(ShardId(8), sent, now);
-  for (const std::string& body : {whole, head + RecordsOf(ShardId(8), sent.entries)}) {
+  for (const std::string& body : {whole, head + RecordsOf(ShardId(8), sent.entries).ToString()}) {
     const auto got = DecodeRaft(body);
     ASSERT_TRUE(got.has_value());
     EXPECT_EQ(got->clock, now);
@@ -65,7 +66,7 @@ TEST(RaftCodec, CarriesTheLeaderOfWordsThatArePassedOn) {
   const clock::HybridTime now(77);
   for (const std::string& body :
        {EncodeRaft(ShardId(8), sent), EncodeAppendHead(ShardId(8), sent),
-        EncodeAppendHead(ShardId(8), sent, now) + RecordsOf(ShardId(8), sent.entries)}) {
+        EncodeAppendHead(ShardId(8), sent, now) + RecordsOf(ShardId(8), sent.entries).ToString()}) {
     const auto got = DecodeRaft(body);
     ASSERT_TRUE(got.has_value());
     EXPECT_EQ(raft::SpeakerOf(NodeId(3), got->message), NodeId(1));
@@ -83,8 +84,10 @@ TEST(RaftCodec, ReadsEntriesAsTheLogHasThem) {
       batch.PutEntry(ShardId(8), entry->index, entry->term, static_cast<std::uint8_t>(entry->kind),
                      entry->payload);
     }
-    EXPECT_EQ(batch.last_entries(), RecordsOf(ShardId(8), sent.entries));
-    const std::string body = EncodeAppendHead(ShardId(8), sent) + std::string(batch.last_entries());
+    BufferChain records;
+    batch.AppendLastEntriesTo(records);
+    EXPECT_EQ(records.ToString(), RecordsOf(ShardId(8), sent.entries).ToString());
+    const std::string body = EncodeAppendHead(ShardId(8), sent) + records.ToString();
     const auto got = DecodeRaft(body);
     const auto as_before = DecodeRaft(EncodeRaft(ShardId(8), sent));
     ASSERT_TRUE(got && as_before);
@@ -97,10 +100,10 @@ TEST(RaftCodec, ReadsEntriesAsTheLogHasThem) {
     }
   }
   const std::string head = EncodeAppendHead(ShardId(8), sent);
-  EXPECT_FALSE(DecodeRaft(head + RecordsOf(ShardId(9), sent.entries)));
+  EXPECT_FALSE(DecodeRaft(head + RecordsOf(ShardId(9), sent.entries).ToString()));
   EXPECT_FALSE(DecodeRaft(head + "\x03\x08\x01x"));
   sent.entries = {EntryAt(5, "five"), EntryAt(7, "seven")};
-  EXPECT_FALSE(DecodeRaft(head + RecordsOf(ShardId(8), sent.entries)));
+  EXPECT_FALSE(DecodeRaft(head + RecordsOf(ShardId(8), sent.entries).ToString()));
 }
 
 TEST(RaftCodec, RoundTripsTheOtherMessages) {
@@ -165,10 +168,10 @@ TEST(RaftCodec, RefusesDamage) {
 TEST(RaftCodec, RefusesACommandWithoutItsHeader) {
   raft::AppendEntries sent{Term(9), LogIndex(4), Term(2), LogIndex(3), 0, {}};
   sent.entries = {std::make_shared<const raft::Entry>(
-      raft::Entry{Term(3), LogIndex(5), raft::EntryKind::kCommand, std::string(15, 'x')})};
+      raft::Entry{Term(3), LogIndex(5), raft::EntryKind::kCommand, Buffer(std::string(15, 'x'))})};
   EXPECT_FALSE(DecodeRaft(EncodeRaft(ShardId(8), sent)).has_value());
   sent.entries = {std::make_shared<const raft::Entry>(
-      raft::Entry{Term(3), LogIndex(5), raft::EntryKind::kCommand, std::string(16, 'x')})};
+      raft::Entry{Term(3), LogIndex(5), raft::EntryKind::kCommand, Buffer(std::string(16, 'x'))})};
   EXPECT_TRUE(DecodeRaft(EncodeRaft(ShardId(8), sent)).has_value());
 }
 
@@ -184,6 +187,49 @@ TEST(HardStateCodec, RoundTripsAndRefusesPrefixes) {
   for (std::size_t n = 0; n < bytes.size(); ++n) {
     EXPECT_FALSE(DecodeHardState(std::string_view(bytes).substr(0, n)).has_value()) << n;
   }
+}
+
+TEST(RaftCodec, EntriesOfAnySizeKeepTheirBytesAndPinLittleElse) {
+  Random random(3);
+  for (int round = 0; round < 100; ++round) {
+    raft::AppendEntries sent{Term(9), LogIndex(4), Term(2), LogIndex(3), 77, {}};
+    std::string records;
+    for (std::uint64_t index = 5; random.Chance(0.8); ++index) {
+      const std::size_t size = random.Below(std::uint64_t{1} << random.Below(19));
+      sent.entries.push_back(EntryAt(index, std::string(size, static_cast<char>(index))));
+      storage::wal::PutEntry(records, ShardId(8), LogIndex(index), Term(3), 1,
+                             sent.entries.back()->payload.view());
+    }
+    ASSERT_TRUE(RecordsOf(ShardId(8), sent.entries).ToString() == records);
+    const auto got = DecodeRaft(Buffer::Copy(EncodeAppendHead(ShardId(8), sent) + records));
+    ASSERT_TRUE(got);
+    ASSERT_TRUE(EncodeRaft(ShardId(8), got->message) == EncodeRaft(ShardId(8), sent));
+    for (const auto& entry : std::get<raft::AppendEntries>(got->message).entries) {
+      EXPECT_LE(entry->payload.pinned_bytes(), (2 * entry->payload.size()) + 256);
+    }
+  }
+}
+
+TEST(RaftCodec, ALargeCommandIsNotCopied) {
+  MutableBuffer command = WithHeadroom(std::string(1'000'000, 'x'));
+  const std::string_view proposed = command.view();
+  const Buffer payload = FillHeader({NodeId(1), 7}, std::move(command));
+  EXPECT_TRUE(payload.Contains(proposed));
+
+  raft::AppendEntries sent{Term(9), LogIndex(4), Term(2), LogIndex(3), 77, {}};
+  sent.entries = {std::make_shared<const raft::Entry>(
+      raft::Entry{Term(3), LogIndex(5), raft::EntryKind::kCommand, payload})};
+  const BufferChain records = RecordsOf(ShardId(8), sent.entries);
+  std::size_t shared = 0;
+  records.ForEach(
+      [&](std::string_view piece) { shared += payload.Contains(piece) ? piece.size() : 0; });
+  EXPECT_EQ(shared, payload.size());
+
+  const Buffer received = Buffer::Copy(EncodeAppendHead(ShardId(8), sent) + records.ToString());
+  const auto got = DecodeRaft(received);
+  ASSERT_TRUE(got);
+  EXPECT_TRUE(
+      received.Contains(std::get<raft::AppendEntries>(got->message).entries.at(0)->payload));
 }
 
 }  // namespace

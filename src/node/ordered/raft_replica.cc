@@ -9,6 +9,7 @@
 #include "base/assert.h"
 #include "coterie/peer.pb.h"
 #include "node/control/apply.h"
+#include "node/host/call_codec.h"
 #include "node/host/disk_watch.h"
 #include "node/host/misrouted.h"
 #include "node/host/mutants.h"
@@ -92,10 +93,10 @@ RaftReplica::~RaftReplica() {
 
 void RaftReplica::Start() {
   refused_from_ = world_.Now() + options_.leader_patience;
-  transport_.OnShardCall(options_.shard, Method::kForwardProposal,
-                         [this](NodeId from, std::string body, Instant deadline) {
-                           return OnForwardProposal(from, std::move(body), deadline);
-                         });
+  transport_.OnSharedShardCall(options_.shard, Method::kForwardProposal,
+                               [this](NodeId from, Buffer body, Instant deadline) {
+                                 return OnForwardProposal(from, std::move(body), deadline);
+                               });
   transport_.OnShardCall(options_.shard, Method::kReadIndex,
                          [this](NodeId from, std::string body, Instant deadline) {
                            return OnReadIndex(from, std::move(body), deadline);
@@ -188,7 +189,7 @@ void RaftReplica::Pump() {
   while (core_.HasOutput()) {
     raft::Output output = core_.TakeOutput();
     storage::WalBatch batch = BatchOf(output);
-    SendAll(output.messages, output.entries, batch.last_entries());
+    SendAll(output.messages, output.entries, &batch);
     Persist(output, std::move(batch));
     if (COT_NODE_MUTANT(kApplyBeforeCommit)) output.committed = output.entries;
     for (raft::EntryPtr& entry : output.committed) {
@@ -233,11 +234,10 @@ void RaftReplica::Pump() {
 }
 
 void RaftReplica::SendAll(const std::vector<raft::Envelope>& messages,
-                          const std::vector<raft::EntryPtr>& entries, std::string_view records) {
+                          const std::vector<raft::EntryPtr>& entries,
+                          const storage::WalBatch* batch) {
   const raft::AppendEntries* encoded = nullptr;  // whose bytes these are
-  std::string bytes;
-  std::string others;  // records that are not those of `entries`
-  std::string_view rest;
+  BufferChain body;
   const clock::HybridTime clock =
       options_.clock == nullptr ? clock::HybridTime() : options_.clock->last();
   for (const raft::Envelope& envelope : messages) {
@@ -247,16 +247,18 @@ void RaftReplica::SendAll(const std::vector<raft::Envelope>& messages,
       encoded = append;
       const bool as_records = append != nullptr && sends_records_;
       const std::optional<raft::Message> less = Understated(envelope.message);
-      bytes = as_records ? EncodeAppendHead(options_.shard, *append, clock, AwaitsOthers())
-                         : EncodeRaft(options_.shard, less ? *less : envelope.message, clock);
-      rest = {};
-      if (as_records && append->entries == entries) {
-        rest = records;
+      body = BufferChain(as_records
+                             ? EncodeAppendHead(options_.shard, *append, clock, AwaitsOthers())
+                             : EncodeRaft(options_.shard, less ? *less : envelope.message, clock));
+      if (as_records && batch != nullptr && append->entries == entries) {
+        batch->AppendLastEntriesTo(body);
       } else if (as_records) {
-        rest = others = RecordsOf(options_.shard, append->entries);
+        body.Append(RecordsOf(options_.shard, append->entries));
       }
+      // The queues of all followers then share one copy of many small entries.
+      if (body.inline_bytes().size() >= BufferChain::kReferenceBytesMin) body.ShareInlineBytes();
     }
-    transport_.Send(envelope.to, FrameType::kRaft, bytes, rest);
+    transport_.SendShared(envelope.to, FrameType::kRaft, body);
   }
 }
 
@@ -272,7 +274,8 @@ storage::WalBatch RaftReplica::BatchOf(const raft::Output& output) const {
   }
   std::size_t bytes = kFrameRoom;
   for (const raft::EntryPtr& entry : output.entries) {
-    bytes += entry->payload.size() + storage::WalBatch::kEntryHeadMax;
+    bytes += storage::WalBatch::kEntryHeadMax;
+    if (entry->payload.size() < BufferChain::kReferenceBytesMin) bytes += entry->payload.size();
   }
   batch.Reserve(bytes);
   for (const raft::EntryPtr& entry : output.entries) {
@@ -395,7 +398,7 @@ void RaftReplica::ApplyCommitted() {
     const auto split = Split(entry.payload);
     COT_ASSERT(split.has_value());
     const bool ours = split->id.node == options_.raft.self && proposals_.Waiting(split->id.number);
-    commands.push_back({entry.index, entry.term, split->command, ours});
+    commands.push_back({entry.index, entry.term, split->command, ours, &entry.payload});
     numbers.push_back(ours ? split->id.number : 0);
   }
   const Instant began = world_.BootNow();
@@ -464,7 +467,7 @@ runtime::Task<Result<std::unique_ptr<model::StateMachine::Answer>>> RaftReplica:
     // A new number per try: an answer can only be this try's.
     const std::uint64_t number = next_proposal_++;
     Proposals::Waiter waiter(proposals_, world_.executor(), number, waits);
-    std::string payload = WithHeader({options_.raft.self, number}, command);
+    Buffer payload = WithHeader({options_.raft.self, number}, command);
     auto placed = co_await Place(&waiter, std::move(payload), deadline);
     if (placed && *placed) {
       auto answer = co_await waiter.Wait(deadline);
@@ -508,11 +511,16 @@ Status RaftReplica::CheckSpaceFor(std::string_view payload) const {
 
 runtime::Task<Result<std::unique_ptr<model::StateMachine::Answer>>> RaftReplica::ProposeInTerm(
     std::string command, Term term, Instant deadline, bool awaited_elsewhere) {
+  // The parameter would otherwise keep its memory while the caller waits.
+  const std::string taken = std::move(command);
+  return ProposeInTerm(WithHeadroom(taken), term, deadline, awaited_elsewhere);
+}
+
+runtime::Task<Result<std::unique_ptr<model::StateMachine::Answer>>> RaftReplica::ProposeInTerm(
+    MutableBuffer command, Term term, Instant deadline, bool awaited_elsewhere) {
   if (frozen_ || !leading() || core_.term() != term) co_return Fail(ErrorCode::kNotLeader);
   const std::uint64_t number = next_proposal_++;
-  // Where there is room for it nothing is allocated.
-  std::string payload = std::move(command);
-  payload.insert(0, WithHeader({options_.raft.self, number}, {}));
+  Buffer payload = FillHeader({options_.raft.self, number}, std::move(command));
   COT_CO_TRY(CheckSpaceFor(payload));
   const TransitMemory::Held held(transport_.transit_memory(), payload.size());
   Waits* const request = co_await runtime::CurrentWaits();
@@ -529,7 +537,7 @@ runtime::Task<Result<std::unique_ptr<model::StateMachine::Answer>>> RaftReplica:
   co_return std::move(*answer);
 }
 
-runtime::Task<Result<bool>> RaftReplica::Place(Proposals::Waiter* waiter, std::string payload,
+runtime::Task<Result<bool>> RaftReplica::Place(Proposals::Waiter* waiter, Buffer payload,
                                                Instant deadline) {
   if (frozen_) co_return Fail(ErrorCode::kNotLeader);
   if (IsCutOff()) co_return Fail(ErrorCode::kNoLeader, "this primary is cut off");
@@ -543,14 +551,11 @@ runtime::Task<Result<bool>> RaftReplica::Place(Proposals::Waiter* waiter, std::s
     if (COT_NODE_MUTANT(kRefuseWhatIsPlaced)) COT_CO_TRY(space);
     co_return true;
   }
-  peer::ForwardProposal request;
-  request.set_command(std::move(payload));
-  request.set_term(core_.term().value);
+  BufferChain request = EncodeForwardProposal(std::exchange(payload, {}), core_.term());
   waiter->SentIn(core_.term());
   // A leader that was cut off never answers: after this time only the log is waited for.
   const Instant word_until = std::min(deadline, world_.Now() + options_.raft.election_timeout);
-  auto answer =
-      co_await CallLeader(Method::kForwardProposal, request.SerializeAsString(), word_until);
+  auto answer = co_await CallLeaderShared(Method::kForwardProposal, std::move(request), word_until);
   if (waiter->slot().set()) co_return true;
   if (!answer) {
     // The leader may have it: whatever becomes of it shows here, or nobody can say.
@@ -561,7 +566,7 @@ runtime::Task<Result<bool>> RaftReplica::Place(Proposals::Waiter* waiter, std::s
     co_return std::unexpected(std::move(answer.error()));
   }
   peer::ProposalPlace place;
-  if (!place.ParseFromString(*answer))
+  if (!place.ParseFromArray(answer->data(), static_cast<int>(answer->size())))
     co_return FailUnknown(ErrorCode::kMalformed, "proposal place");
   waiter->PlacedAt(LogIndex(place.index()), Term(place.term()));
   co_return true;

@@ -115,6 +115,8 @@ class RaftReplica final : public Replica, public AppointedReplica {
   /// never repeated here, and the caller may repeat it only after an error that IsMisrouted.
   /// Errors: kNoLeader, kNotLeader (not applied), and those of Peers::Call.
   runtime::Task<Result<std::string>> CallLeader(Method method, std::string body, Instant deadline);
+  /// The same through Peers::CallShared.
+  runtime::Task<Result<Buffer>> CallLeaderShared(Method method, BufferChain body, Instant deadline);
   /// The connection to `peer` is lost.
   void OnUnreachable(NodeId peer);
 
@@ -127,6 +129,9 @@ class RaftReplica final : public Replica, public AppointedReplica {
   /// use storage::AwaitWritable before they decide on a client's write.
   runtime::Task<Result<std::unique_ptr<model::StateMachine::Answer>>> ProposeInTerm(
       std::string command, Term term, Instant deadline, bool awaited_elsewhere = false);
+  /// The same without a copy. The command follows kProposalHeaderBytes that the caller leaves free.
+  runtime::Task<Result<std::unique_ptr<model::StateMachine::Answer>>> ProposeInTerm(
+      MutableBuffer command, Term term, Instant deadline, bool awaited_elsewhere = false);
   runtime::Task<Status> ReadBarrier(Instant deadline) override {
     return ReadBarrierWithin(0, deadline);
   }
@@ -235,9 +240,10 @@ class RaftReplica final : public Replica, public AppointedReplica {
   void Schedule();
   void Tick();
   void Pump();
-  /// `records`: those of `entries`, which followers that are level are to get.
+  /// `batch` ends with the records of `entries`, which followers that are level are to get.
   void SendAll(const std::vector<raft::Envelope>& messages,
-               const std::vector<raft::EntryPtr>& entries = {}, std::string_view records = {});
+               const std::vector<raft::EntryPtr>& entries = {},
+               const storage::WalBatch* batch = nullptr);
   /// What `output` wants in the log, but for the hard state.
   storage::WalBatch BatchOf(const raft::Output& output) const;
   void Persist(raft::Output& output, storage::WalBatch batch);
@@ -267,12 +273,12 @@ class RaftReplica final : public Replica, public AppointedReplica {
     return core_.leader() == NodeId() ? std::min(patience, refused_from_) : patience;
   }
 
-  runtime::Task<Result<std::string>> OnForwardProposal(NodeId from, std::string body,
-                                                       Instant deadline);
+  /// The leader, if that is another node. Errors: kNoLeader, kNotLeader.
+  Result<NodeId> RemoteLeader();
+  runtime::Task<Result<BufferChain>> OnForwardProposal(NodeId from, Buffer body, Instant deadline);
   runtime::Task<Result<std::string>> OnReadIndex(NodeId from, std::string body, Instant deadline);
   /// One try to place a proposal, here or at the leader; true if `waiter` may now be awaited.
-  runtime::Task<Result<bool>> Place(Proposals::Waiter* waiter, std::string payload,
-                                    Instant deadline);
+  runtime::Task<Result<bool>> Place(Proposals::Waiter* waiter, Buffer payload, Instant deadline);
 
   // appointed.cc
   /// Tells the core whether it may still answer. Before anything that could make it.

@@ -33,7 +33,7 @@ Status TakeEntries(std::vector<storage::WalEntry> entries, raft::Restored& resto
     if (!sound) return Fail(ErrorCode::kCorruptLog, fmt::format("entry {}", entry.index.value));
     term = entry.term;
     restored.entries.push_back(std::make_shared<const raft::Entry>(
-        raft::Entry{entry.term, entry.index, kind, std::move(entry.payload)}));
+        raft::Entry{entry.term, entry.index, kind, Buffer(std::move(entry.payload))}));
   }
   return Ok();
 }

@@ -50,7 +50,8 @@ class RecoveryTest : public ::testing::Test {
     shard.hard_state = EncodeHardState(hard);
     LogIndex index(left.compacted);
     for (const std::uint64_t term : left.terms) {
-      shard.entries.push_back({++index, Term(term), 1, WithHeader({NodeId(1), 1}, "c")});
+      shard.entries.push_back(
+          {++index, Term(term), 1, std::string(WithHeader({NodeId(1), 1}, "c"))});
     }
     return Join(left, std::move(shard));
   }
@@ -96,7 +97,7 @@ storage::WalShard LogOf(StoredHardState hard, std::uint64_t compacted, std::uint
   log.compacted = LogIndex(compacted);
   log.compacted_term = Term(compacted == 0 ? 0 : 1);
   for (LogIndex i(compacted + 1); i <= LogIndex(last); ++i) {
-    log.entries.push_back({i, Term(1), 1, WithHeader({NodeId(1), 1}, "c")});
+    log.entries.push_back({i, Term(1), 1, std::string(WithHeader({NodeId(1), 1}, "c"))});
   }
   return log;
 }

@@ -45,7 +45,7 @@ Result<storage::WalShard> RaftReplica::ExportLog(LogIndex applied) {
   for (LogIndex index = begin + 1; index <= last; ++index) {
     const raft::EntryPtr entry = core_.EntryAt(index);
     log.entries.push_back(
-        {index, entry->term, static_cast<std::uint8_t>(entry->kind), entry->payload});
+        {index, entry->term, static_cast<std::uint8_t>(entry->kind), std::string(entry->payload)});
   }
   return log;
 }

@@ -98,8 +98,8 @@ RaftGroups::RaftGroups(const GroupHost& host, ControlState& control_state, Shard
       archive_(host.world, host.config, host.log_memory->bytes_max),
       comparer_(std::make_unique<ReplicaComparer>(*this)),
       monitor_(std::make_unique<GroupMonitor>(host)) {
-  host_.transport.OnMessage(FrameType::kRaft,
-                            [this](NodeId from, std::string_view body) { OnRaft(from, body); });
+  host_.transport.OnSharedMessage(FrameType::kRaft,
+                                  [this](NodeId from, const Buffer& body) { OnRaft(from, body); });
   host_.transport.OnLost([this](NodeId peer) { OnUnreachable(peer); });
 }
 
@@ -325,7 +325,7 @@ AppointedReplica* RaftGroups::appointed(ShardId shard) {
   return replica.IsAppointed() ? &replica : nullptr;
 }
 
-void RaftGroups::OnRaft(NodeId from, std::string_view body) {
+void RaftGroups::OnRaft(NodeId from, const Buffer& body) {
   auto decoded = DecodeRaft(body);
   if (!decoded) {  // no shard can be named; counted where one looks first
     if (!groups_.empty()) groups_.begin()->second->group().replica().OnMessage(from, std::nullopt);

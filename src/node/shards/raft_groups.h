@@ -90,7 +90,7 @@ class RaftGroups final : public Kind {
   storage::WalShard TakeJournal(ShardId place);
   std::string EngineDirOf(ModelGroup& group) const;
 
-  void OnRaft(NodeId from, std::string_view body);
+  void OnRaft(NodeId from, const Buffer& body);
   void OnUnreachable(NodeId peer);
   /// Whether `node` is in the newest configuration of a group on this or a reporting reactor.
   bool IsMember(NodeId node) const;

@@ -112,9 +112,9 @@ void SimulatedShard::Take(Node& node) {
     }
     for (const raft::EntryPtr& entry : output.committed) {
       if (entry->kind != raft::EntryKind::kCommand) continue;
-      if (node.waiting.erase(entry->payload) == 0) continue;
-      acknowledged_.insert(entry->payload);
-      if (promise_.ack != Ack::kAsync) safe_.insert(entry->payload);
+      if (node.waiting.erase(std::string(entry->payload)) == 0) continue;
+      acknowledged_.emplace(entry->payload.view());
+      if (promise_.ack != Ack::kAsync) safe_.emplace(entry->payload.view());
       ++coverage_.acknowledged;
       if (truth_.epoch > node.raft->term() && truth_.primary != NodeId()) {
         Fail(fmt::format("{} answers in epoch {} beside {}, which leads epoch {}", node.id.value,
@@ -141,7 +141,7 @@ void SimulatedShard::Deliver(std::size_t at) {
 void SimulatedShard::Propose(Node& node) {
   if (!node.raft || node.raft->role() != raft::Role::kLeader) return;
   std::string value = std::to_string(next_value_++);
-  if (!node.raft->Propose(value)) return;
+  if (!node.raft->Propose(Buffer::Copy(value))) return;
   node.waiting.insert(std::move(value));
   Take(node);
 }
@@ -199,7 +199,7 @@ void SimulatedShard::DoRewind(Node& node, LogIndex after) {
   while (!node.writes.empty()) Persist(node);
   for (LogIndex i = after + 1; i <= node.raft->last_index(); ++i) {
     const raft::EntryPtr entry = node.raft->EntryAt(i);
-    if (entry->kind == raft::EntryKind::kCommand) lost_.insert(entry->payload);
+    if (entry->kind == raft::EntryKind::kCommand) lost_.emplace(entry->payload.view());
   }
   node.waiting.clear();
   if (after >= node.raft->commit_index()) {
@@ -381,7 +381,8 @@ std::string SimulatedShard::Run(int steps) {
   if (failure_.empty()) failure_ = Settle();
   if (!failure_.empty()) return failure_;
   std::set<std::string> held;
-  for (const raft::EntryPtr& entry : Find(truth_.primary)->entries) held.insert(entry->payload);
+  for (const raft::EntryPtr& entry : Find(truth_.primary)->entries)
+    held.emplace(entry->payload.view());
   for (const std::string& value : acknowledged_) {
     if (held.contains(value)) continue;
     ++coverage_.lost;
