@@ -1,12 +1,12 @@
 #!/usr/bin/env python3
 """Coterie and etcd side by side: the same machine, disk, generator and sizes, in turns.
 
-usage: bench/compare.py [--rounds N] [--seconds S] [--keys K] [--binary PATH] [--json FILE]
+usage: bench/compare.py [--rounds N] [--seconds S] [--keys K] [--load PATTERN] [--binary PATH] [--baseline PATH] [--json FILE]
 
 Each round starts a three-node cluster of one system, loads it, stops it, and does the same with the
 other; medians over the rounds go into a table, with ratios. Load comes from `coterie bench etcd` and, as
-a second opinion, from h2load. Processor time is that of the three servers, from /proc. Nothing here
-passes or fails: machines differ, and their neighbours do too.
+a second opinion, from h2load. Processor time is that of the three servers, until they are idle (usage.py).
+Nothing here passes or fails: machines differ, and their neighbours do too.
 """
 
 import argparse
@@ -24,14 +24,17 @@ import tempfile
 import time
 from pathlib import Path
 
+from usage import measured, print_usage
+
 ROOT = Path(__file__).resolve().parent.parent
 # name, arguments of `coterie bench etcd`
 LOADS = [
     ("put, 16 connections, 256 at once", ["--op", "put", "--clients", "16", "--inflight", "256"]),
-    ("linearizable range, 16 connections, 256 at once", ["--op", "range", "--clients", "16", "--inflight", "256"]),
+    ("linearizable range, 16 connections, 256 at once", ["--op", "range", "--loaded", "--clients", "16", "--inflight", "256"]),
     ("put, one client", ["--op", "put", "--clients", "1", "--inflight", "1"]),
     ("linearizable range, one client", ["--op", "range", "--loaded", "--clients", "1", "--inflight", "1"]),
 ]
+H2LOAD = "h2load: put one key, 16 x 16 streams"
 SIZES = ["--key-bytes", "32", "--value-bytes", "256"]
 START_SECONDS = 30
 FIRST_ADDRESS = os.environ.get("BENCH_ADDRESS", "127.0.0.21")  # of Coterie's three nodes
@@ -70,6 +73,7 @@ class Coterie:
         nodes = json.loads(out)["nodes"]
         self.pids = [node["pid"] for node in nodes]
         self.endpoints = [f"{node['address']}:2379" for node in nodes]
+        self.admin_hosts = [node["address"] for node in nodes]
 
     def stop(self):
         subprocess.run([self.binary, "demo", "--stop", "--dir", self.directory],
@@ -78,7 +82,7 @@ class Coterie:
 
 
 class Etcd:
-    name, scheme = "etcd", "http"
+    name, scheme, admin_hosts = "etcd", "http", []
 
     def __init__(self, binary, directory):
         self.binary, self.directory = binary, directory / "etcd"
@@ -154,27 +158,35 @@ def h2load(endpoint, method, message, seconds, directory):
             "failed": int(failed.group(1)) if failed else -1}
 
 
+def revision(system):
+    out = subprocess.check_output(["etcdctl", "--endpoints", system.endpoints[0], "get", "any", "-w", "json"],
+                                  env=dict(os.environ, ETCDCTL_API="3"))
+    return json.loads(out)["header"]["revision"]
+
+
 def measure(system, options, directory):
     """name of load -> figure -> value"""
-    results = {}
-    for name, arguments in LOADS:
+    def bench(seconds, *words):
+        return json.loads(subprocess.check_output(
+            [options.binary, "bench", "etcd", "--leader", "--endpoints", ",".join(system.endpoints), "--seconds", str(seconds),
+             "--output", "json", "--keys", str(options.keys), *SIZES, *words]))
+
+    def run(name, generator, *words):
+        if not re.search(options.load, name):
+            return
         print(f"  {name}", file=sys.stderr)
-        done = subprocess.run(
-            [options.binary, "bench", "etcd", "--leader", "--endpoints", ",".join(system.endpoints),
-             "--seconds", str(options.seconds), "--cpu-of", ",".join(map(str, system.pids)),
-             "--output", "json", "--keys", str(options.keys), *SIZES, *arguments],
-            capture_output=True, text=True)
-        if done.returncode != 0:
-            raise RuntimeError(f"{system.name}: {name}: {done.stderr}")
-        results[name] = json.loads(done.stdout)
-        leader = results[name]["endpoints"][0]
-    before = cpu_seconds(system.pids)
-    key, value = b"bench/" + b"7" * 26, os.urandom(256)
-    put = h2load(leader, "Put", field(1, key) + field(2, value), options.seconds, directory)
-    spent = cpu_seconds(system.pids) - before
-    # h2load warms up for one second of the same load, which the processor time includes.
-    put["cpu_us_per_call"] = spent * 1e6 / max(put["per_second"] * (options.seconds + 1), 1)
-    results["h2load: put one key, 16 x 16 streams"] = put
+        before = revision(system)
+        with measured(system) as usage:
+            figures = generator(*words)
+        # Both generators warm up for a second that they do not report. Revisions count its puts, and its reads are estimated.
+        calls = revision(system) - before or figures["per_second"] * (options.seconds + 1)
+        results[name] = figures | usage.per(calls)
+
+    results = {}
+    leader = bench(1, "--op", "range", "--clients", "16", "--inflight", "256")["endpoints"][0]  # This writes every key.
+    for name, words in LOADS:
+        run(name, bench, options.seconds, *words)
+    run(H2LOAD, h2load, leader, "Put", field(1, b"bench/" + b"7" * 26) + field(2, os.urandom(256)), options.seconds, directory)
     results["memory of the three servers"] = {"mib": resident_mib(system.pids)}
     return results
 
@@ -196,7 +208,7 @@ def print_table(rounds, peer, decimals=0, ours="coterie"):
 
         if rates := medians("per_second"):
             p99 = " / ".join(f"{value:,.0f}" for value in medians("p99_us"))
-            cpu = " / ".join(f"{value:,.{decimals}f}" for value in medians("cpu_us_per_call"))
+            cpu = " / ".join(f"{value:,.{decimals}f}" for value in medians("cpu_us") or medians("cpu_us_per_call"))
             print(f"| {load} | {rates[0]:,.0f} | {rates[1]:,.0f} | {rates[1] / rates[0]:.2f} | {p99} | {cpu} |")
         memory = medians("mib") or memory
     print(f"\nMemory of all servers: {memory[0]:,.0f} MiB ({peer}) and {memory[1]:,.0f} MiB ({ours})." if memory else "")
@@ -210,6 +222,22 @@ def arguments():
     parser.add_argument("--binary", default=ROOT / "build/release/coterie", type=Path)
     parser.add_argument("--json", type=Path, help="write every figure of every round there")
     return parser
+
+
+def add_selection(parser):
+    parser.add_argument("--load", default="", help="a regular expression: run only the loads whose names match it")
+    parser.add_argument("--baseline", type=Path, help="compare with this older binary of Coterie, instead of with other systems")
+
+
+def contenders(peers, ours, options):
+    """The systems to run, with `ours` last."""
+    class Baseline(ours):
+        name = "baseline"
+
+        def __init__(self, _binary, directory):
+            super().__init__(options.baseline.resolve(), directory)
+
+    return [Baseline, ours] if options.baseline else [*peers, ours]
 
 
 def in_turns(kinds, measure, options):
@@ -244,13 +272,16 @@ def commit():
 def main():
     parser = arguments()
     parser.add_argument("--seconds", type=int, default=8)
+    add_selection(parser)
     options = parser.parse_args()
-    rounds = in_turns((Etcd, Coterie), measure, options)
+    rounds = in_turns(contenders([Etcd], Coterie, options), measure, options)
+    peer = next(iter(rounds))
     etcd = subprocess.run(["etcd", "--version"], capture_output=True, text=True).stdout.split("\n")[0]
     print(f"{datetime.date.today()}, {machine()}, {etcd}, coterie {commit()}; three nodes each on one machine,\n"
           f"fsync on, {options.keys} keys of 32 bytes, values of 256 bytes, medians of {options.rounds} rounds of "
-          f"{options.seconds} s. Ratio: above 1 is better than etcd.\n", file=sys.stderr)
-    print_table(rounds, "etcd")
+          f"{options.seconds} s. Ratio: above 1 is better than {peer}.\n", file=sys.stderr)
+    print_table(rounds, peer)
+    print_usage(rounds, "call")
     return 0
 
 

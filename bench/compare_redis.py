@@ -2,7 +2,7 @@
 """Keyspaces and Redis side by side: the same machine, disk, generator and sizes, in turns.
 
 usage: bench/compare_redis.py [--only raft|raft-more|leaderless|primary] [--load PATTERN] [--rounds N] [--requests N]
-       [--keys K] [--members M] [--memory BYTES] [--binary PATH] [--json FILE]
+       [--keys K] [--members M] [--memory BYTES] [--binary PATH] [--baseline PATH] [--json FILE]
 
 Redis has one primary and two replicas with `appendfsync everysec`, and acknowledges a write that one copy has in memory. Coterie has
 three nodes, and a keyspace for each part:
@@ -13,7 +13,8 @@ three nodes, and a keyspace for each part:
   primary     SET and GET on primary keyspaces, and SET with WAIT.
 
 redis-benchmark sends the load to one node, which leads as Redis's primary does. Where Redis's clients must send WAIT after each write,
-this program sends the load for both. Processor time is that of the three servers together, from /proc. Nothing here passes or fails.
+this program sends the load for both. Processor time is that of the three servers together, until they are idle (usage.py).
+Nothing here passes or fails.
 """
 
 import datetime
@@ -28,7 +29,19 @@ import subprocess
 import sys
 import time
 
-from compare import FIRST_ADDRESS, NO_FAULT_INJECTION, arguments, commit, cpu_seconds, in_turns, machine, print_table, resident_mib
+from compare import (
+    FIRST_ADDRESS,
+    NO_FAULT_INJECTION,
+    add_selection,
+    arguments,
+    commit,
+    contenders,
+    in_turns,
+    machine,
+    print_table,
+    resident_mib,
+)
+from usage import measured, print_usage, settle
 
 # As libraries do it: so many in a window of time.
 LIMITER = """local n = redis.call('INCR', KEYS[1]) if n == 1 then redis.call('PEXPIRE', KEYS[1], ARGV[2]) end
@@ -69,7 +82,8 @@ def redis_cli(address, *words):
 
 
 class Redis:
-    name = "redis"
+    name, admin_hosts = "redis", []
+    idle_seconds = 1.5  # It syncs its log each second.
     addresses = ["127.0.0.31", "127.0.0.32", "127.0.0.33"]
 
     def __init__(self, _binary, directory):
@@ -107,6 +121,7 @@ class Redis:
 
 class Coterie:
     name = "coterie"
+    idle_seconds = 6  # A checkpoint begins 5 s after a write.
     waits = []  # the keyspace has said so
 
     def __init__(self, binary, directory):
@@ -123,6 +138,7 @@ class Coterie:
         nodes = json.loads(out)["nodes"]
         self.pids, self.endpoint = [node["pid"] for node in nodes], nodes[0]["address"]
         self.first, self.databases = nodes[0]["name"], {}
+        self.admin_hosts = [node["address"] for node in nodes]
 
     def prepare(self, kind):
         """Creates the keyspace of that kind, unless it exists."""
@@ -149,19 +165,16 @@ class Coterie:
 
 
 def load(system, kind, words, depth, requests, keys):
-    before, started = cpu_seconds(system.pids), time.monotonic()
-    done = subprocess.run(
-        ["redis-benchmark", "-h", system.endpoint, "--dbnum", str(system.databases[kind]), "-c", "50", "-r", str(keys),
-         "-n", str(requests), "-P", str(depth), "--csv", *words],
-        capture_output=True, text=True, check=True)
-    seconds = time.monotonic() - started
+    with measured(system, system.idle_seconds) as usage:
+        done = subprocess.run(
+            ["redis-benchmark", "-h", system.endpoint, "--dbnum", str(system.databases[kind]), "-c", "50", "-r", str(keys),
+             "-n", str(requests), "-P", str(depth), "--csv", *words],
+            capture_output=True, text=True, check=True)
     if "rps" not in done.stdout:
         raise RuntimeError(f"redis-benchmark {' '.join(words)[:60]}: {done.stdout}{done.stderr}")
     # The command stands in the last line, with quotes of its own; seven figures are behind it.
     figures = [float(figure.strip('"')) for figure in done.stdout.splitlines()[-1].split(",")[-7:]]
-    spent = cpu_seconds(system.pids) - before
-    return {"per_second": figures[0], "p50_us": figures[3] * 1000, "p99_us": figures[5] * 1000,
-            "cpu_us_per_call": spent * 1e6 / requests, "seconds": seconds}
+    return {"per_second": figures[0], "p50_us": figures[3] * 1000, "p99_us": figures[5] * 1000, **usage.per(requests)}
 
 
 def load_waiting(system, kind, requests, keys):
@@ -169,7 +182,7 @@ def load_waiting(system, kind, requests, keys):
     form = "*3\r\n$3\r\nSET\r\n$16\r\nkey:{:012}\r\n" + f"${len(VALUE)}\r\n{VALUE}\r\n"
     after, replies = b"".join(system.waits), 1 + len(system.waits)
     selector, took, sent = selectors.DefaultSelector(), [], 0
-    before, started = cpu_seconds(system.pids), time.monotonic()
+    started = time.monotonic()
 
     def write(client):
         client.sendall(form.format(random.randrange(keys)).encode() + after)
@@ -200,10 +213,9 @@ def load_waiting(system, kind, requests, keys):
             else:
                 selector.unregister(client)
                 client.close()
-    seconds, spent = time.monotonic() - started, cpu_seconds(system.pids) - before
+    seconds = time.monotonic() - started
     took.sort()
-    return {"per_second": requests / seconds, "p50_us": took[len(took) // 2] * 1e6, "p99_us": took[len(took) * 99 // 100] * 1e6,
-            "cpu_us_per_call": spent * 1e6 / requests, "seconds": seconds}
+    return {"per_second": requests / seconds, "p50_us": took[len(took) // 2] * 1e6, "p99_us": took[len(took) * 99 // 100] * 1e6}
 
 
 def fill_sorted_set(system, key, members):
@@ -264,6 +276,7 @@ class Round:
         if self.selects(name, "raft"):
             fill_sorted_set(self.system, key, members)
             self.command("zrank", key, f"m{members // 2:012}")  # counted once
+            settle(self.system, self.system.idle_seconds)
             self.results[name] = self.load("raft", ["zrank", key, f"m{RANDOM}"], 1, 1, members)
 
 
@@ -274,7 +287,9 @@ def measure(system, options, _directory):
         run.strings("async", "async primary: ")
         for name, kind in WAITING:
             if run.selects(name, kind):
-                run.results[name] = load_waiting(system, kind, options.requests // 5, options.keys)
+                with measured(system, system.idle_seconds) as usage:
+                    figures = load_waiting(system, kind, options.requests // 5, options.keys)
+                run.results[name] = figures | usage.per(options.requests // 5)
     if options.only in (None, "leaderless"):
         run.strings("leaderless", "")
     if options.only in (None, "raft"):
@@ -297,12 +312,12 @@ def main():
     parser.add_argument("--requests", type=int, default=500000)
     parser.add_argument("--members", type=int, default=1000000, help="of the large sorted set")
     parser.add_argument("--only", choices=["raft", "raft-more", "leaderless", "primary"])
-    parser.add_argument("--load", default="", help="a regular expression: run only the loads whose names match it")
+    add_selection(parser)
     parser.add_argument("--memory", help="the setting `memory` of each node, in place of a demo's 512 MiB; Redis has no bound")
     options = parser.parse_args()
     if options.memory:
         os.environ["COTERIE_MEMORY"] = options.memory
-    rounds = in_turns((Redis, Coterie), measure, options)
+    rounds = in_turns(contenders([Redis], Coterie, options), measure, options)
     redis = subprocess.run(["redis-server", "--version"], capture_output=True, text=True).stdout.split(" sha")[0]
     print(f"{datetime.date.today()}, {machine()}, {redis}, coterie {commit()}; three servers each on one machine,\n"
           f"redis-benchmark -c 50, {options.keys} keys, values of 256 bytes, medians of {options.rounds} rounds.\n"
@@ -311,7 +326,8 @@ def main():
           "of primary keyspaces async from one disk, semi-sync from two, as a raft one; Redis with WAIT 1 from two memories;\n"
           "all else raft with the Redis model, acknowledged from the disks of two nodes.\n"
           "Ratio: above 1 is better than Redis.\n", file=sys.stderr)
-    print_table(rounds, "redis", decimals=1)
+    print_table(rounds, next(iter(rounds)), decimals=1)
+    print_usage(rounds, "call")
     return 0
 
 

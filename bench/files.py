@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """File storage beside MinIO and SeaweedFS, and then Coterie alone with many keys and with a large object.
 
-The peers are installed from conda-forge with micromamba.
+The peers are installed from conda-forge with micromamba. With --baseline, only the comparison runs, beside that binary.
 """
 
 import argparse
@@ -16,11 +16,11 @@ from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 from typing import Any
 
-from compare import ROOT, Coterie, arguments, in_turns
+from compare import ROOT, Coterie, add_selection, arguments, contenders, in_turns
+from usage import MIB, Figures, cell, measured, median, print_usage
 
 PEERS = ROOT / "build/s3_peers"
 GENERATOR = ROOT / "build/s3_load"
-MIB = 1 << 20
 
 
 def output_of(*words: object, **more: Any) -> str:
@@ -33,6 +33,7 @@ class Minio:
 
     def __init__(self, binary: Path, directory: Path) -> None:
         self.directory = directory / self.name
+        self.admin_hosts: list[str] = []
 
     def start(self) -> None:
         self.directory.mkdir()
@@ -41,6 +42,7 @@ class Minio:
         self.process = subprocess.Popen(
             self.command.split(), cwd=self.directory, env=settings, stdout=subprocess.DEVNULL, stderr=subprocess.STDOUT
         )
+        self.pids = [self.process.pid]
         output_of("curl", "-s", "--retry", 60, "--retry-delay", 1, "--retry-connrefused", f"http://{self.address}:9000/")
         time.sleep(2)
 
@@ -86,14 +88,17 @@ def load(system: Any, method: str, target: str, **flags: int) -> dict[str, float
     return dict(json.loads(output_of(GENERATOR, *(f"-{name}={value}" for name, value in settings.items()))))
 
 
-def compare(system: Any, options: argparse.Namespace, directory: Path) -> dict[str, float]:
+def compare(system: Any, options: argparse.Namespace, directory: Path) -> dict[str, Figures]:
     load(system, "PUT", "")
     figures = {}
-    for name, size, keys, clients, scale in (("64 MiB, MiB/s", 64 * MIB, 32, 4, 64), ("4 KiB, calls/s", 4096, 10_000, 32, 1)):
-        for method, seconds in (("PUT", 0), ("GET", 5)):
-            figures[f"{method} {name}"] = (
-                scale * load(system, method, f"/{size}/#", size=size, keys=keys, clients=clients, seconds=seconds)["per_second"]
-            )
+    for name, size, keys, clients in (("64 MiB", 64 * MIB, 6 * options.seconds, 4), ("4 KiB", 4096, 2000 * options.seconds, 32)):
+        if not re.search(options.load, name):
+            continue
+        for method, seconds in (("PUT", 0), ("GET", options.seconds)):
+            with measured(system) as usage:
+                done = load(system, method, f"/{size}/#", size=size, keys=keys, clients=clients, seconds=seconds)
+            unit, scale = ("MiB", size // MIB) if size > MIB else ("calls", 1)
+            figures[f"{method} {name}, {unit}/s"] = {"rate": scale * done["per_second"], **usage.per(scale * done["calls"])}
     return figures
 
 
@@ -132,14 +137,19 @@ def pass_large_object(system: Any, options: argparse.Namespace, directory: Path)
 def main() -> None:
     parser = arguments()
     parser.add_argument("--large-gib", type=int, default=10)
+    parser.add_argument("--seconds", type=int, default=5, help="of each GET load; the number of objects grows with it")
+    add_selection(parser)
     options = parser.parse_args()
-    if not PEERS.exists():
+    if not options.baseline and not PEERS.exists():
         output_of("micromamba", "create", "-q", "-y", "-p", PEERS, "-c", "conda-forge", "minio-server", "seaweedfs")
     output_of("go", "build", "-o", GENERATOR, ".", cwd=ROOT / "bench/s3_load")
-    rounds = in_turns([Minio, Seaweed, OneNode], compare, options)
-    print(f"| load | {' | '.join(rounds)} |\n|---|---|---|---|")
+    rounds = in_turns(contenders([Minio, Seaweed], OneNode, options), compare, options)
+    print(f"| load | {' | '.join(rounds)} |\n{'|---' * (1 + len(rounds))}|")
     for name in rounds["Coterie"][0]:
-        print(f"| {name} |", *(f"{statistics.median(one[name] for one in figures):,.0f} |" for figures in rounds.values()))
+        print(f"| {name} |", *(f"{cell(median(figures, name, 'rate'))} |" for figures in rounds.values()))
+    print_usage(rounds, "MiB or call")
+    if options.baseline:
+        return
     print()
     options.rounds, options.json = 1, None
     in_turns([OneNode], list_many, options)

@@ -1,8 +1,9 @@
-// Load for whatever speaks Kafka's protocol, by librdkafka with its own defaults but acks=all.
-// Prints one JSON object; bench/streams.py reads it.
+// Load for whatever speaks Kafka's protocol, by librdkafka with its own defaults but acks=all and a
+// longer queue in the consumer. Prints one JSON object; bench/streams.py reads it.
 //
-// usage: kafka_load create  BROKERS TOPIC PARTITIONS                  answers once all brokers lead
-// some
+// usage: kafka_load create  BROKERS TOPIC PARTITIONS                  returns once all brokers lead
+//        kafka_load delete  BROKERS TOPIC
+//        kafka_load fill    BROKERS TOPIC BYTES RECORDS
 //        kafka_load produce BROKERS TOPIC BYTES SECONDS               as fast as records are taken
 //        kafka_load consume BROKERS TOPIC PARTITIONS RECORDS          from the beginning
 //        kafka_load delay   BROKERS TOPIC PARTITIONS BYTES SECONDS PER_SECOND
@@ -17,7 +18,9 @@
 #include <chrono>
 #include <cstdint>
 #include <cstring>
+#include <random>
 #include <set>
+#include <span>
 #include <stdexcept>
 #include <string>
 #include <thread>
@@ -78,8 +81,13 @@ rd_kafka_t* Open(rd_kafka_type_t type, const std::string& brokers, Settings sett
 
 rd_kafka_t* OpenConsumer(const std::string& brokers, const std::string& topic, int partitions,
                          std::int64_t from) {
-  rd_kafka_t* const client =
-      Open(RD_KAFKA_CONSUMER, brokers, {{"group.id", "bench"}, {"enable.auto.commit", "false"}});
+  // librdkafka stops fetching for up to a second when its queue is full, so that a broker that
+  // fills the default queue would seem the slower one.
+  rd_kafka_t* const client = Open(RD_KAFKA_CONSUMER, brokers,
+                                  {{"group.id", "bench"},
+                                   {"enable.auto.commit", "false"},
+                                   {"queued.min.messages", "10000000"},
+                                   {"queued.max.messages.kbytes", "1048576"}});
   rd_kafka_topic_partition_list_t* const all = rd_kafka_topic_partition_list_new(partitions);
   for (int i = 0; i < partitions; ++i)
     rd_kafka_topic_partition_list_add(all, topic.c_str(), i)->offset = from;
@@ -131,6 +139,28 @@ int CountBrokers(rd_kafka_t* client) {
   return brokers;
 }
 
+/// Throws unless the request for one topic succeeds. `topics_of` reads the response.
+template <class TopicsOf>
+void AwaitTopicResult(rd_kafka_queue_t* queue, TopicsOf topics_of) {
+  rd_kafka_event_t* const done = rd_kafka_queue_poll(queue, kPatienceMs);
+  if (done == nullptr) throw std::runtime_error("no broker answers");
+  if (rd_kafka_event_error(done) != RD_KAFKA_RESP_ERR_NO_ERROR)
+    throw std::runtime_error(rd_kafka_event_error_string(done));
+  std::size_t topics = 0;
+  const rd_kafka_topic_result_t* const result = topics_of(done, &topics)[0];
+  if (rd_kafka_topic_result_error(result) != RD_KAFKA_RESP_ERR_NO_ERROR)
+    throw std::runtime_error(rd_kafka_topic_result_error_string(result));
+}
+
+void Delete(const std::string& brokers, const std::string& topic) {
+  rd_kafka_t* const client = Open(RD_KAFKA_PRODUCER, brokers, {});
+  rd_kafka_DeleteTopic_t* unwanted = rd_kafka_DeleteTopic_new(topic.c_str());
+  rd_kafka_queue_t* const queue = rd_kafka_queue_new(client);
+  rd_kafka_DeleteTopics(client, &unwanted, 1, nullptr, queue);
+  AwaitTopicResult(queue, rd_kafka_DeleteTopics_result_topics);
+  fmt::print("{{}}\n");
+}
+
 void Create(const std::string& brokers, const std::string& topic, int partitions) {
   rd_kafka_t* const client = Open(RD_KAFKA_PRODUCER, brokers, {});
   std::array<char, 512> why{};
@@ -139,15 +169,7 @@ void Create(const std::string& brokers, const std::string& topic, int partitions
       rd_kafka_NewTopic_new(topic.c_str(), partitions, replicas, why.data(), why.size());
   rd_kafka_queue_t* const queue = rd_kafka_queue_new(client);
   rd_kafka_CreateTopics(client, &wanted, 1, nullptr, queue);
-  rd_kafka_event_t* const done = rd_kafka_queue_poll(queue, kPatienceMs);
-  if (done == nullptr) throw std::runtime_error("nobody answers");
-  if (rd_kafka_event_error(done) != RD_KAFKA_RESP_ERR_NO_ERROR)
-    throw std::runtime_error(rd_kafka_event_error_string(done));
-  std::size_t topics = 0;
-  const rd_kafka_topic_result_t* const result =
-      rd_kafka_CreateTopics_result_topics(rd_kafka_event_CreateTopics_result(done), &topics)[0];
-  if (rd_kafka_topic_result_error(result) != RD_KAFKA_RESP_ERR_NO_ERROR)
-    throw std::runtime_error(rd_kafka_topic_result_error_string(result));
+  AwaitTopicResult(queue, rd_kafka_CreateTopics_result_topics);
   const Clock::time_point begin = Clock::now();
   bool settled = AllLead(client, topic);
   for (; !settled && Since(begin) < 30; settled = AllLead(client, topic))
@@ -155,8 +177,28 @@ void Create(const std::string& brokers, const std::string& topic, int partitions
   fmt::print("{{\"settled\": {}}}\n", settled);
 }
 
+/// Values that a storage engine's compression does not shrink.
+class RandomValues {
+ public:
+  explicit RandomValues(std::size_t bytes) : bytes_(bytes), pool_(kPeriod + bytes, '\0') {
+    std::mt19937 random(std::random_device{}());
+    for (char& byte : pool_) byte = static_cast<char>(random());
+  }
+
+  std::span<char> Next() {
+    position_ = (position_ + bytes_) % kPeriod;
+    return std::span(pool_).subspan(position_, bytes_);
+  }
+
+ private:
+  static constexpr std::size_t kPeriod = 256 << 10;  // beyond the windows of LZ4 and Snappy
+  std::size_t bytes_;
+  std::string pool_;
+  std::size_t position_ = 0;
+};
+
 /// Waits for room where there is none.
-void Send(rd_kafka_t* client, rd_kafka_topic_t* topic, std::string& value) {
+void Send(rd_kafka_t* client, rd_kafka_topic_t* topic, std::span<char> value) {
   while (rd_kafka_produce(topic, RD_KAFKA_PARTITION_UA, RD_KAFKA_MSG_F_COPY, value.data(),
                           value.size(), nullptr, 0, nullptr) != 0) {
     if (rd_kafka_last_error() != RD_KAFKA_RESP_ERR__QUEUE_FULL)
@@ -171,10 +213,10 @@ void Produce(const std::string& brokers, const std::string& name, std::size_t by
   delivered.seconds = seconds;
   rd_kafka_t* const client = Open(RD_KAFKA_PRODUCER, brokers, {{"acks", "all"}}, &delivered);
   rd_kafka_topic_t* const topic = rd_kafka_topic_new(client, name.c_str(), nullptr);
-  std::string value(bytes, 'v');
+  RandomValues values(bytes);
   delivered.begin = Clock::now();
   for (std::int64_t sent = 0; Since(delivered.begin) < kWarmUpSeconds + seconds; ++sent) {
-    Send(client, topic, value);
+    Send(client, topic, values.Next());
     if (sent % 1000 == 0) rd_kafka_poll(client, 0);
   }
   rd_kafka_flush(client, kPatienceMs);
@@ -183,6 +225,22 @@ void Produce(const std::string& brokers, const std::string& name, std::size_t by
              delivered.records, delivered.failed,
              static_cast<double>(delivered.records) * size / kMiB,
              static_cast<double>(delivered.counted) * size / kMiB / seconds);
+}
+
+void Fill(const std::string& brokers, const std::string& name, std::size_t bytes,
+          std::int64_t records) {
+  Delivered delivered;
+  rd_kafka_t* const client = Open(RD_KAFKA_PRODUCER, brokers, {{"acks", "all"}}, &delivered);
+  rd_kafka_topic_t* const topic = rd_kafka_topic_new(client, name.c_str(), nullptr);
+  RandomValues values(bytes);
+  for (std::int64_t sent = 0; sent < records; ++sent) {
+    Send(client, topic, values.Next());
+    if (sent % 1000 == 0) rd_kafka_poll(client, 0);
+  }
+  rd_kafka_flush(client, kPatienceMs);
+  const double mib = static_cast<double>(delivered.records) * static_cast<double>(bytes) / kMiB;
+  fmt::print("{{\"records\": {}, \"failed\": {}, \"mib\": {:.1f}, \"mib_per_second\": {:.2f}}}\n",
+             delivered.records, records - delivered.records, mib, mib / Since(delivered.begin));
 }
 
 void ConsumeAll(const std::string& brokers, const std::string& topic, int partitions,
@@ -255,6 +313,10 @@ int Run(const std::vector<std::string>& words) {
   const std::string& what = words.at(0);
   if (what == "create") {
     Create(words.at(1), words.at(2), number(3));
+  } else if (what == "delete") {
+    Delete(words.at(1), words.at(2));
+  } else if (what == "fill") {
+    Fill(words.at(1), words.at(2), static_cast<std::size_t>(number(3)), std::stoll(words.at(4)));
   } else if (what == "produce") {
     Produce(words.at(1), words.at(2), static_cast<std::size_t>(number(3)), number(4));
   } else if (what == "consume") {
@@ -263,7 +325,7 @@ int Run(const std::vector<std::string>& words) {
     Delay(words.at(1), words.at(2), number(3), static_cast<std::size_t>(number(4)), number(5),
           number(6));
   } else {
-    throw std::runtime_error("create, produce, consume or delay");
+    throw std::runtime_error("create, delete, fill, produce, consume or delay");
   }
   return 0;
 }

@@ -107,5 +107,6 @@ func main() {
 	}
 	running.Wait()
 	sort.Float64s(latencies)
-	fmt.Printf(`{"per_second": %f, "p99_ms": %f}`+"\n", float64(len(latencies))/time.Since(start).Seconds(), latencies[len(latencies)*99/100]*1000)
+	fmt.Printf(`{"calls": %d, "per_second": %f, "p99_ms": %f}`+"\n",
+		len(latencies), float64(len(latencies))/time.Since(start).Seconds(), latencies[len(latencies)*99/100]*1000)
 }
