@@ -22,6 +22,7 @@ class BufferOwner {
 
  private:
   friend class Buffer;
+  friend class MutableBuffer;
   void Release() noexcept;
 
   std::atomic<std::size_t> references_ = 1;
@@ -152,7 +153,8 @@ class BufferChain {
   void AppendReference(Buffer bytes);
   /// Copies a small string, and takes over a large one.
   void Adopt(std::string&& bytes);
-  /// Appends a range of another chain, and shares its references. Requires: `offset` <= its size.
+  /// Appends a range of another chain, whose inline bytes stay inline and whose references are
+  /// shared. Requires: `offset` <= its size.
   void Append(const BufferChain& other, std::size_t offset = 0,
               std::size_t size = std::string_view::npos);
   void Append(BufferChain&& other);

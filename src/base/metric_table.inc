@@ -46,6 +46,8 @@ COT_METRIC(kRedisSentBytes, kCounter, "coterie_redis_sent_bytes_total", "", "Byt
 
 COT_METRIC(kMemoryBudget, kGauge, "coterie_memory_budget_bytes", "", "The setting `request_memory`.")
 COT_METRIC(kMemoryReserved, kGauge, "coterie_memory_reserved_bytes", "consumer", "The part of `request_memory` that is in use.")
+COT_METRIC(kBufferPoolBytes, kGauge, "coterie_buffer_pool_bytes", "state", "Memory of I/O buffers of 16 KiB or more: `used`, or `idle` and kept for reuse.")
+COT_METRIC(kBufferPoolAllocations, kCounter, "coterie_buffer_pool_allocations_total", "result", "I/O buffers that reused idle memory (`hit`) or needed new memory (`miss`).")
 COT_METRIC(kMemoryWaiting, kGauge, "coterie_memory_waiting_requests", "", "Requests that wait for memory.")
 COT_METRIC(kMemoryRefusals, kCounter, "coterie_memory_refusals_total", "consumer", "Requests that were refused for lack of memory.")
 COT_METRIC(kMemoryDisconnects, kCounter, "coterie_memory_disconnects_total", "consumer", "Clients that were disconnected because they held memory that others needed, and neither sent their request nor read their reply.")

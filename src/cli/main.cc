@@ -32,7 +32,7 @@
 // jemalloc reads this name. What was freed goes back to the system after a second, not after ten: a
 // busy node frees as much as it holds within seconds, and faulting it in again costs next to
 // nothing. Buffers of 2 MiB or more are returned at once, so that they do not stay with a thread
-// that has become idle.
+// that has become idle. I/O buffers are reused through runtime/real/buffer_pool.h instead.
 extern "C" const char* malloc_conf;
 const char* malloc_conf = "dirty_decay_ms:1000,muzzy_decay_ms:0,oversize_threshold:2097152";
 

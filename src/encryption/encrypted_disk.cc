@@ -129,7 +129,7 @@ Task<Status> PrepareHeader(Handle* handle, StoredFile* stored, ByteRange range) 
   co_return written;
 }
 
-Task<Status> WriteContent(HandlePtr handle, std::uint64_t offset, std::string data, bool sync) {
+Task<Status> WriteContent(HandlePtr handle, std::uint64_t offset, BufferChain data, bool sync) {
   if (handle->inherits_keystream) COT_CO_TRY(co_await RenewKeystream(handle.get(), offset));
   COT_CO_TRY(co_await BeginWrite(handle.get()));
   const WriteInProgress write{handle->lock, {offset, offset + data.size()}};
@@ -177,6 +177,12 @@ Task<Result<std::string>> ReadContent(HandlePtr handle, std::uint64_t offset, st
   co_return co_await stored->Read(offset, size);
 }
 
+Task<Result<MutableBuffer>> ReadContentInto(HandlePtr handle, std::uint64_t offset,
+                                            std::size_t size, MutableBuffer into) {
+  COT_CO_ASSIGN(const StoredPtr stored, co_await ReadableFile(handle.get()));
+  co_return co_await stored->ReadInto(offset, size, std::move(into));
+}
+
 Task<Result<std::uint64_t>> SizeOfContent(HandlePtr handle) {
   COT_CO_ASSIGN(const StoredPtr stored, co_await ReadableFile(handle.get()));
   co_return co_await stored->Size();
@@ -195,11 +201,21 @@ class EncryptedFile final : public runtime::File {
   Task<Result<std::string>> Read(std::uint64_t offset, std::size_t size) override {
     return ReadContent(handle_, offset, size);
   }
+  Task<Result<MutableBuffer>> ReadInto(std::uint64_t offset, std::size_t size,
+                                       MutableBuffer into) override {
+    return ReadContentInto(handle_, offset, size, std::move(into));
+  }
   Task<Status> Write(std::uint64_t offset, std::string data) override {
+    return WriteChain(offset, BufferChain(std::move(data)));
+  }
+  Task<Status> WriteChain(std::uint64_t offset, BufferChain data) override {
     return WriteContent(handle_, offset, std::move(data), /*sync=*/false);
   }
   Task<Status> Sync() override { return SyncContent(handle_); }
   Task<Status> WriteAndSync(std::uint64_t offset, std::string data) override {
+    return WriteChainAndSync(offset, BufferChain(std::move(data)));
+  }
+  Task<Status> WriteChainAndSync(std::uint64_t offset, BufferChain data) override {
     return WriteContent(handle_, offset, std::move(data), /*sync=*/true);
   }
   Task<Status> Truncate(std::uint64_t size) override {

@@ -176,6 +176,29 @@ TEST_F(EncryptedDiskTest, LeavesFilesThatAreNotTheNodesAlone) {
   }
 }
 
+TEST_F(EncryptedDiskTest, EncryptsChainsWithoutChangingSharedBytes) {
+  AddKey();
+  ASSERT_TRUE(Await(disk_->MakeDir("/data/wal")));
+  const std::string text(32768 - 4, 'm');
+  const std::string content = "head" + text + "head" + text;
+  const Buffer shared = Buffer::Copy(text);
+  BufferChain chain("head");
+  chain.Append(shared);
+  for (const char* path : {"/data/spill-1", "/data/wal/wal-0000000000000001.log"}) {
+    const auto file = Open(path);
+    ASSERT_TRUE(Await(file->WriteChainAndSync(0, chain)));
+    ASSERT_TRUE(Await(file->WriteChainAndSync(chain.size(), chain)));
+    EXPECT_TRUE(shared == text);
+    EXPECT_FALSE(Stored(path).contains(text.substr(0, 16))) << path;
+    for (const std::size_t offset : {0U, 3U, 4096U, 61440U}) {
+      MutableBuffer into;
+      into.Append("kept");
+      const auto read = Await(file->ReadInto(offset, 32768, std::move(into)));
+      EXPECT_TRUE(read.value().view() == "kept" + content.substr(offset, 32768)) << path << offset;
+    }
+  }
+}
+
 TEST_F(EncryptedDiskTest, NeverUsesAKeystreamTwice) {
   AddKey();
   const auto file = Open("/data/spill-1");

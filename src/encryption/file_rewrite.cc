@@ -50,7 +50,7 @@ Task<Status> Rewrite::CopyAndSync(ByteRange range) {
         range.end - range.begin, kCopiedSectorsPerStep.value() * kSectorBytes);
     COT_CO_ASSIGN(std::string bytes, co_await source_.Read(range.begin, wanted));
     const bool ended = bytes.size() < wanted;
-    COT_CO_TRY(co_await copy_->Write(range.begin, std::move(bytes), /*sync=*/false));
+    COT_CO_TRY(co_await copy_->Write(range.begin, BufferChain(std::move(bytes)), /*sync=*/false));
     if (ended) break;
     range.begin += wanted;
     unsynced += wanted;

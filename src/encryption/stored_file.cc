@@ -7,6 +7,26 @@ namespace coterie::encryption {
 
 using runtime::Task;
 
+namespace {
+
+/// Other holders read the shared bytes, so those are encrypted in a copy. A large copy is aligned,
+/// and a direct write needs no second one.
+void EncryptChain(const FileCipher& cipher, std::uint64_t offset, BufferChain& data) {
+  if (data.referenced_bytes() == 0) return cipher.Encrypt(offset, data.inline_bytes());
+  MutableBuffer copy(data.size());
+  data.ForEach([&](std::string_view bytes) { copy.Append(bytes); });
+  cipher.Encrypt(offset, {copy.data(), copy.size()});
+  data = BufferChain(copy.Freeze());
+}
+
+/// A string stays a string, since the two calls use the page cache differently.
+Task<Status> WriteAndSyncTo(runtime::File& file, std::uint64_t offset, BufferChain data) {
+  if (data.referenced_bytes() == 0) return file.WriteAndSync(offset, std::move(data).ToString());
+  return file.WriteChainAndSync(offset, std::move(data));
+}
+
+}  // namespace
+
 Task<Result<std::shared_ptr<StoredFile>>> StoredFile::Open(runtime::Disk* disk,
                                                            const FileKeys* keys, std::string path,
                                                            runtime::Disk::Mode mode) {
@@ -47,15 +67,32 @@ Task<Result<std::string>> StoredFile::Read(std::uint64_t offset, std::size_t siz
   co_return bytes;
 }
 
-Task<Status> StoredFile::Write(std::uint64_t offset, std::string data, bool sync) {
-  if (cipher != nullptr) cipher->Encrypt(offset, data);
+Task<Result<MutableBuffer>> StoredFile::ReadInto(std::uint64_t offset, std::size_t size,
+                                                 MutableBuffer into) const {
+  const CipherPtr with = cipher;
+  const std::size_t unit = with == nullptr ? 1 : with->alignment();
+  const std::size_t before = into.size();
+  if (blank || offset % unit != 0 || size % unit != 0) {
+    into.Reserve(before + size);
+    COT_CO_ASSIGN(const std::string bytes, co_await Read(offset, size));
+    into.Append(bytes);
+    co_return std::move(into);
+  }
+  COT_CO_ASSIGN(MutableBuffer filled,
+                co_await file->ReadInto(ContentOffsetOf(with) + offset, size, std::move(into)));
+  if (with != nullptr) with->Decrypt(offset, {filled.data() + before, filled.size() - before});
+  co_return std::move(filled);
+}
+
+Task<Status> StoredFile::Write(std::uint64_t offset, BufferChain data, bool sync) {
+  if (cipher != nullptr) EncryptChain(*cipher, offset, data);
   if (!data.empty()) blank = false;
   offset += ContentOffsetOf(cipher);
   // WriteAndSync may bypass the page cache, and then makes only its own bytes durable.
   if (sync && (cipher == nullptr || header_synced)) {
-    co_return co_await file->WriteAndSync(offset, std::move(data));
+    co_return co_await WriteAndSyncTo(*file, offset, std::move(data));
   }
-  COT_CO_TRY(co_await file->Write(offset, std::move(data)));
+  COT_CO_TRY(co_await file->WriteChain(offset, std::move(data)));
   if (!sync) co_return Ok();
   COT_CO_TRY(co_await file->Sync());
   header_synced = true;

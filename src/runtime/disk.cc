@@ -2,6 +2,28 @@
 
 namespace coterie::runtime {
 
+namespace {
+Task<Result<MutableBuffer>> AppendRead(Task<Result<std::string>> read, MutableBuffer into) {
+  COT_CO_ASSIGN(const std::string bytes, co_await std::move(read));
+  into.Append(bytes);
+  co_return std::move(into);
+}
+}  // namespace
+
+Task<Result<MutableBuffer>> File::ReadInto(std::uint64_t offset, std::size_t size,
+                                           MutableBuffer into) {
+  into.Reserve(into.size() + size);
+  return AppendRead(Read(offset, size), std::move(into));
+}
+
+Task<Status> File::WriteChain(std::uint64_t offset, BufferChain data) {
+  return Write(offset, std::move(data).ToString());
+}
+
+Task<Status> File::WriteChainAndSync(std::uint64_t offset, BufferChain data) {
+  return WriteAndSync(offset, std::move(data).ToString());
+}
+
 Task<Result<std::string>> ReadFile(Disk& disk, std::string path, std::size_t size_max) {
   COT_CO_ASSIGN(auto file, co_await disk.Open(path, Disk::Mode::kOpenExisting));
   COT_CO_ASSIGN(const std::uint64_t size, co_await file->Size());

@@ -40,6 +40,7 @@ class File {
   virtual Task<Result<MutableBuffer>> ReadInto(std::uint64_t offset, std::size_t size,
                                                MutableBuffer into);
   virtual Task<Status> WriteChain(std::uint64_t offset, BufferChain data);
+  /// For logs, which are rarely read: whole sectors bypass the page cache, however many they are.
   virtual Task<Status> WriteChainAndSync(std::uint64_t offset, BufferChain data);
 };
 

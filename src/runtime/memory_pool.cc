@@ -19,14 +19,17 @@ MemoryPool::MemoryPool(std::size_t limit) : limit_(limit) {
   for (auto& at : short_at_) at = Instant::min();
 }
 
+std::size_t MemoryPool::total() const {
+  return used(Class::kSmall) + used(Class::kLarge) + used(Class::kAdmin) + all_charged_;
+}
+
 bool MemoryPool::Allows(Class from, std::size_t held, std::size_t bytes, Claim claim,
                         std::size_t own) const {
   if (claim == Claim::kUnbounded) return true;
   const std::size_t sixteenth = limit_ / 16;
-  const std::size_t total =
-      used(Class::kSmall) + used(Class::kLarge) + used(Class::kAdmin) + all_charged_ + bytes;
-  if (from == Class::kAdmin) return total <= limit_ || held + bytes <= sixteenth;
-  const bool fits = total <= 15 * sixteenth;
+  const std::size_t after = total() + bytes;
+  if (from == Class::kAdmin) return after <= limit_ || held + bytes <= sixteenth;
+  const bool fits = after <= 15 * sixteenth;
   if (from == Class::kSmall) return fits || held + bytes <= 2 * sixteenth;
   if (claim == Claim::kHalf) return fits && held + bytes <= 6 * sixteenth;
   return (fits && held + bytes <= 12 * sixteenth) || held - own <= 2 * sixteenth;

@@ -53,6 +53,8 @@ class MemoryPool {
   void SetLimit(std::size_t limit) { limit_ = limit; }
   std::size_t used(Class which) const { return used_[static_cast<std::size_t>(which)]; }
   std::size_t charged(MemoryConsumer by) const { return charged_[static_cast<std::size_t>(by)]; }
+  /// All reservations and charges.
+  std::size_t total() const;
 
   /// `own`: what the caller holds in the class already. False: nothing was taken.
   bool Take(Class from, std::size_t bytes, Claim claim, std::size_t own = 0);

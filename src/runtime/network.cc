@@ -7,6 +7,21 @@
 
 namespace coterie::runtime {
 
+namespace {
+/// Keeps the references, and so their charges, for as long as a real socket would.
+Task<Status> HoldDuring(Task<Status> write, BufferChain held) {
+  const Status written = co_await std::move(write);
+  held.Clear();
+  co_return written;
+}
+}  // namespace
+
+Task<Status> Stream::WriteChain(BufferChain data) {
+  if (data.referenced_bytes() == 0) return Write(std::move(data).ToString());
+  Task<Status> write = Write(data.ToString());
+  return HoldDuring(std::move(write), std::move(data));
+}
+
 std::string ToText(const Address& address) {
   const bool v6 = address.host.find(':') != std::string::npos;
   return v6 ? fmt::format("[{}]:{}", address.host, address.port)

@@ -3,6 +3,10 @@
 #include <gtest/gtest.h>
 
 #include <bit>
+
+#include "base/testing/random_chain.h"
+#include "runtime/charged_buffer.h"
+#include "runtime/memory_budget.h"
 #include "runtime/scope.h"
 #include "runtime/sync.h"
 
@@ -159,6 +163,50 @@ TEST_F(WorldConformance, WritesWaitForTheReader) {
   bed_->Run(BackPressure(&bed_->world(), bed_->host()));
 }
 
+Task<void> WriteChainAndEnd(Stream* stream, BufferChain chain) {
+  const Status written = co_await stream->WriteChain(std::move(chain));
+  EXPECT_TRUE(written.has_value());
+  stream->ShutdownWrite();
+}
+
+Task<void> ChainOverStream(World* world, std::string host, std::size_t piece_max) {
+  Random random(piece_max);
+  const std::string text = CountingText(1000 * piece_max, random);
+  const Pair pair = co_await Connected(world, host);
+  Scope scope;
+  scope.Spawn(WriteChainAndEnd(pair.client.get(), RandomChainOf(text, piece_max, random)));
+  const std::string got = co_await ReadToEnd(pair.server.get());
+  EXPECT_TRUE(got == text) << piece_max;
+}
+
+// Also with more pieces, or more bytes, than one system call takes.
+TEST_F(WorldConformance, AChainArrivesInOrder) {
+  for (const std::size_t piece_max : {0U, 3U, 5000U}) {
+    bed_->Run(ChainOverStream(&bed_->world(), bed_->host(), piece_max));
+  }
+}
+
+Task<void> ChargeOfBlockedWrite(World* world, std::string host) {
+  constexpr std::size_t kBytes = 1u << 20;
+  const MemoryPool& budget = *world->memory().pool();
+  const Pair pair = co_await Connected(world, host);
+  Buffer message =
+      ChargeBuffer(*world, MemoryConsumer::kRedis, Buffer::Copy(std::string(kBytes, 'm')));
+  BufferChain chain;
+  for (std::size_t i = 0; i < 64; ++i) chain.Append(message.Slice(i));
+  message = {};
+  Scope scope;
+  scope.Spawn(WriteChainAndEnd(pair.client.get(), std::move(chain)));
+  co_await Sleep(world->executor(), 2ms);
+  EXPECT_EQ(budget.charged(MemoryConsumer::kRedis), kBytes);
+  scope.Cancel();
+  EXPECT_EQ(budget.charged(MemoryConsumer::kRedis), 0u);
+}
+
+TEST_F(WorldConformance, ASharedBufferIsChargedOnceUntilItsWriteEnds) {
+  bed_->Run(ChargeOfBlockedWrite(&bed_->world(), bed_->host()));
+}
+
 Task<void> Refusals(World* world, std::string host) {
   Network& network = world->network();
   auto listener = network.Listen({host, 0});
@@ -270,6 +318,32 @@ Task<void> FileContents(World* world, std::string dir) {
 // Writes land where they were aimed, reads stop at the end, and what was cut off reads as zeroes.
 TEST_F(WorldConformance, FilesHoldWhatWasWritten) {
   bed_->Run(FileContents(&bed_->world(), bed_->dir()));
+}
+
+Task<void> ChainsInFile(World* world, std::string path, bool sync) {
+  const auto created = co_await world->disk().Open(path, Disk::Mode::kCreate);
+  File& file = *created.value();
+  Random random(1);
+  std::uint64_t offset = 0;
+  for (const std::size_t size : {0u, 4096u, (8u << 20) + 4096, 70'001u, 5u}) {
+    const std::string text = CountingText(size, random);
+    BufferChain chain = RandomChainOf(text, 1 + size / 500, random);
+    const auto write = sync ? &File::WriteChainAndSync : &File::WriteChain;
+    const Status written = co_await (file.*write)(offset, std::move(chain));
+    EXPECT_TRUE(written.has_value());
+    for (const std::size_t beyond_end : {0u, 100u}) {
+      MutableBuffer into;
+      into.Append("head");
+      const auto read = co_await file.ReadInto(offset, size + beyond_end, std::move(into));
+      EXPECT_TRUE(read.value().view() == "head" + text) << size;
+    }
+    offset += size;
+  }
+}
+
+TEST_F(WorldConformance, FilesTakeChainsAndFillBuffers) {
+  bed_->Run(ChainsInFile(&bed_->world(), bed_->dir() + "/cached", false));
+  bed_->Run(ChainsInFile(&bed_->world(), bed_->dir() + "/durable", true));
 }
 
 Task<void> DurableWrites(World* world, std::string dir) {
@@ -437,6 +511,7 @@ void SpawnAll(World* world, Cancellable* c, const std::string& dir, Scope* scope
   scope->Spawn(IgnoreResult(c->socket->Receive()));
   scope->Spawn(Ignore(c->file->WriteAndSync(0, std::string(300'000, 'd'))));
   scope->Spawn(IgnoreResult(c->file->Read(0, 1 << 20)));
+  scope->Spawn(IgnoreResult(c->file->ReadInto(0, 1 << 20, {})));
   scope->Spawn(IgnoreResult(world->disk().Open(dir + "/x", Disk::Mode::kOpenOrCreate)));
   scope->Spawn(IgnoreResult(world->disk().List(dir)));
   scope->Spawn(Ignore(world->disk().SyncDir(dir)));

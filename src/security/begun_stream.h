@@ -24,6 +24,9 @@ class BegunStream final : public runtime::MovableStream {
     return Answer(count);
   }
   runtime::Task<Status> Write(std::string data) override { return rest_->Write(std::move(data)); }
+  runtime::Task<Status> WriteChain(BufferChain data) override {
+    return rest_->WriteChain(std::move(data));
+  }
   void ShutdownWrite() override { rest_->ShutdownWrite(); }
   void Close() override { rest_->Close(); }
   runtime::Address peer() const override { return rest_->peer(); }

@@ -77,6 +77,7 @@ class AnonymousStream final : public runtime::MovableStream {
     return ReadIfAllowed(inner_->Read(into), allowed_);
   }
   Task<Status> Write(std::string data) override { return inner_->Write(std::move(data)); }
+  Task<Status> WriteChain(BufferChain data) override { return inner_->WriteChain(std::move(data)); }
   void ShutdownWrite() override { inner_->ShutdownWrite(); }
   void Close() override { inner_->Close(); }
   runtime::Address peer() const override { return inner_->peer(); }

@@ -8,6 +8,7 @@
 #include <functional>
 #include <optional>
 
+#include "base/testing/random_chain.h"
 #include "runtime/sim/simulation.h"
 #include "runtime/sync.h"
 #include "security/context.h"
@@ -110,7 +111,8 @@ class CredentialsTest : public ::testing::Test {
     }
   }
   static Task<void> Send(Stream* stream, std::string text) {
-    const Status sent = co_await stream->Write(std::move(text));
+    Random random(1);
+    const Status sent = co_await stream->WriteChain(RandomChainOf(text, 150'000, random));
     if (sent) stream->ShutdownWrite();
   }
   static Task<void> Echoed(World* world, Context context, Demand certificate, std::string text,

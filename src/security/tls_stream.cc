@@ -1,5 +1,6 @@
 #include "security/tls_stream.h"
 
+#include <algorithm>
 #include <string_view>
 #include <utility>
 
@@ -22,6 +23,16 @@ constexpr const char* kRevoked = "The certificate at the other end was revoked."
 // something.
 constexpr std::size_t kUnsentBytesMax = 16u << 10;
 
+/// Encrypts the next `size` bytes. Pieces are joined first, or each would be a record of its own.
+Step EncryptPart(Session& session, ChainReader from, std::size_t size) {
+  const std::string_view first = from.Next(size);
+  if (first.size() == size) return session.Write(first);
+  MutableBuffer joined(size);
+  joined.Append(first);
+  while (joined.size() < size) joined.Append(from.Next(size - joined.size()));
+  return session.Write(joined.view());
+}
+
 void Take(Session& session, std::size_t count) {
   if (count == 0) {
     session.InputEnded();
@@ -39,7 +50,7 @@ struct TlsStream::State {
 
   const std::unique_ptr<runtime::Stream> inner;
   std::unique_ptr<Session> session;  // null once the connection has left for another reactor
-  runtime::Notification changed;  // bytes have arrived, or a Write has ended
+  runtime::Notification changed;     // bytes have arrived, or a Write has ended
   bool writing = false;
   bool torn = false;   // a Write was given up in the middle: half a record has left
   bool ended = false;  // this side has ended, or is about to
@@ -94,7 +105,9 @@ runtime::Address TlsStream::peer() const { return state_->inner->peer(); }
 
 Task<Result<std::size_t>> TlsStream::Read(std::span<char> into) { return ReadSome(state_, into); }
 
-Task<Status> TlsStream::Write(std::string data) { return WriteAll(state_, std::move(data)); }
+Task<Status> TlsStream::Write(std::string data) { return WriteChain(BufferChain(std::move(data))); }
+
+Task<Status> TlsStream::WriteChain(BufferChain data) { return WriteAll(state_, std::move(data)); }
 
 Task<Result<std::size_t>> TlsStream::ReadSome(std::shared_ptr<State> state, std::span<char> into) {
   COT_ASSERT(!into.empty());
@@ -137,7 +150,7 @@ struct Writing {
 
 }  // namespace
 
-Task<Status> TlsStream::WriteAll(std::shared_ptr<State> state, std::string data) {
+Task<Status> TlsStream::WriteAll(std::shared_ptr<State> state, BufferChain data) {
   if (state->closed || state->ended || state->torn) {
     co_return FailUnknown(ErrorCode::kConnectionClosed, "closed here");
   }
@@ -146,9 +159,9 @@ Task<Status> TlsStream::WriteAll(std::shared_ptr<State> state, std::string data)
     co_return FailUnknown(ErrorCode::kUntrusted, kRevoked);
   }
   Writing<State> writing(*state);
-  for (std::string_view rest = data; !rest.empty();) {
-    const std::string_view part = rest.substr(0, kPartBytes);
-    const Step step = state->session->Write(part);
+  for (ChainReader rest(data); rest.remaining() > 0;) {
+    const std::size_t part = std::min(rest.remaining(), kPartBytes);
+    const Step step = EncryptPart(*state->session, rest, part);
     if (step == Step::kNeedsInput) {
       co_await state->changed.Wait();
       if (state->closed) co_return FailUnknown(ErrorCode::kConnectionClosed, "closed here");
@@ -158,7 +171,7 @@ Task<Status> TlsStream::WriteAll(std::shared_ptr<State> state, std::string data)
       const Error& why = state->session->failure();
       co_return FailUnknown(why.code, why.message);
     }
-    rest.remove_prefix(part.size());
+    rest.Skip(part);
     Status sent = co_await state->inner->Write(state->session->TakeOutput());
     if (!sent) co_return sent;
   }

@@ -29,6 +29,7 @@ class TlsStream final : public runtime::MovableStream {
 
   runtime::Task<Result<std::size_t>> Read(std::span<char> into) override;
   runtime::Task<Status> Write(std::string data) override;
+  runtime::Task<Status> WriteChain(BufferChain data) override;
   void ShutdownWrite() override;
   void Close() override;
   runtime::Address peer() const override;
@@ -42,7 +43,7 @@ class TlsStream final : public runtime::MovableStream {
       : state_(std::move(state)), peer_name_(std::move(peer_name)) {}
   static runtime::Task<Result<std::size_t>> ReadSome(std::shared_ptr<State> state,
                                                      std::span<char> into);
-  static runtime::Task<Status> WriteAll(std::shared_ptr<State> state, std::string data);
+  static runtime::Task<Status> WriteAll(std::shared_ptr<State> state, BufferChain data);
   static runtime::Task<void> SayEnd(State* state);
 
   const std::shared_ptr<State> state_;  // with the operations under way

@@ -24,6 +24,7 @@
 #include "node/host/scrub_options.h"
 #include "node/repair/rebuilder.h"
 #include "node/settings/live_settings.h"
+#include "runtime/real/buffer_pool.h"
 #include "runtime/real/clock_bound.h"
 #include "runtime/real/disk_faults.h"
 #include "runtime/real/process_limits.h"
@@ -149,6 +150,8 @@ runtime::Task<int> Serve(runtime::RealWorld* world, node::NodeConfig config, Eng
     if (!listening) co_return EndWith(*world, log_format, listening.error());
     probes = std::move(*listening);
   }
+  runtime::Scope buffers;
+  buffers.Spawn(runtime::RunBufferPool(world));
   runtime::Scope signals;
   signals.Spawn(AwaitSignal(&life));
   {

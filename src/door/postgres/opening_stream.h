@@ -20,6 +20,9 @@ class OpeningStream final : public runtime::MovableStream {
 
   runtime::Task<Result<std::size_t>> Read(std::span<char> into) override;
   runtime::Task<Status> Write(std::string data) override { return stream_->Write(std::move(data)); }
+  runtime::Task<Status> WriteChain(BufferChain data) override {
+    return stream_->WriteChain(std::move(data));
+  }
   void ShutdownWrite() override { stream_->ShutdownWrite(); }
   void Close() override { stream_->Close(); }
   runtime::Address peer() const override { return stream_->peer(); }

@@ -8,36 +8,51 @@
 #include <algorithm>
 #include <bit>
 #include <cerrno>
-#include <cstring>
+
+#include "base/buffer_allocator.h"
 
 namespace coterie::runtime {
 namespace {
-constexpr std::size_t kAlignment = 4096;  // of memory: enough for every device
+
+/// Takes the next `size` bytes. Unless they are aligned and contiguous, they are copied to `copy`.
+std::string_view TakeAligned(ChainReader& from, std::size_t size, MutableBuffer& copy) {
+  const std::string_view first = from.Next(size);
+  const bool aligned = reinterpret_cast<std::uintptr_t>(first.data()) % kBlockAlignment == 0;
+  if (aligned && first.size() == size) return first;
+  copy.Resize(0);
+  // With powers of two, frames of all sizes reuse a few blocks.
+  copy.Reserve(std::max(std::bit_ceil(size), MutableBuffer::kPooledBytesMin));
+  copy.Append(first);
+  while (copy.size() < size) copy.Append(from.Next(size - copy.size()));
+  return copy.view();
 }
+
+}  // namespace
 
 DirectWriter::~DirectWriter() {
   if (direct_ >= 0) ::close(direct_);
 }
 
-bool DirectWriter::Reserve(std::size_t bytes) {
-  if (bytes <= buffer_bytes_) return true;
-  const std::size_t rounded = std::max(kAlignment, std::bit_ceil(bytes));
-  buffer_.reset(static_cast<char*>(std::aligned_alloc(kAlignment, rounded)));
-  buffer_bytes_ = buffer_ == nullptr ? 0 : rounded;
-  return buffer_ != nullptr;
-}
-
-int DirectWriter::WriteAndSync(int fd, std::uint64_t offset, std::string_view data) {
-  if (refused_ || data.empty() || data.size() > kBytesMax) return EINVAL;
+int DirectWriter::WriteAndSync(int fd, std::uint64_t offset, const BufferChain& data) {
+  if (refused_ || data.empty()) return EINVAL;
   if (offset % kSectorBytes != 0 || data.size() % kSectorBytes != 0) return EINVAL;
   if (direct_ < 0) {
     // By its descriptor: the file's name may be another by now.
     direct_ = ::open(fmt::format("/proc/self/fd/{}", fd).c_str(), O_WRONLY | O_DIRECT | O_CLOEXEC);
     refused_ = direct_ < 0;
   }
-  if (refused_ || !Reserve(data.size())) return EINVAL;
-  std::memcpy(buffer_.get(), data.data(), data.size());
-  const iovec from{buffer_.get(), data.size()};
+  if (refused_) return EINVAL;
+  MutableBuffer copy;
+  for (ChainReader rest(data); rest.remaining() > 0; offset += kStepBytes) {
+    const std::size_t size = std::min(rest.remaining(), kStepBytes);
+    const int error = WriteAligned(offset, TakeAligned(rest, size, copy));
+    if (error != 0) return error;
+  }
+  return 0;
+}
+
+int DirectWriter::WriteAligned(std::uint64_t offset, std::string_view data) {
+  const iovec from{const_cast<char*>(data.data()), data.size()};
   ssize_t written = 0;
   do {
     written = ::pwritev2(direct_, &from, 1, static_cast<off_t>(offset), RWF_DSYNC);

@@ -236,14 +236,14 @@ bool DiskOperation::Write(const std::string& name, std::uint64_t offset, std::ui
 }
 
 bool DiskOperation::DurableWrite(const std::string& name, std::uint64_t offset,
-                                 std::string_view data) {
+                                 const BufferChain& data) {
   if (!HasSpace(name, offset + data.size())) return false;
   if (name.empty()) return true;
-  on_success_ = [name, offset, data](DiskFaults& faults) {
+  on_success_ = [name, offset, &data](DiskFaults& faults) {
     const auto found = faults.files_.find(name);
     if (found == faults.files_.end()) return;
     // Undoing the file's other writes must not undo this one, so it is repeated after them.
-    UndoStep step{.kind = UndoKind::kWrite, .offset = offset, .bytes = std::string(data)};
+    UndoStep step{.kind = UndoKind::kWrite, .offset = offset, .bytes = data.ToString()};
     faults.Charge(found->second, found->second.steps.emplace_back(std::move(step)));
   };
   return true;

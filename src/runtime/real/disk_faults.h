@@ -12,6 +12,7 @@
 #include <string_view>
 #include <vector>
 
+#include "base/buffer.h"
 #include "base/status.h"
 #include "runtime/real/undo_log.h"
 
@@ -94,7 +95,7 @@ class DiskOperation {
   [[nodiscard]] bool Write(const std::string& name, std::uint64_t offset, std::uint64_t length);
   /// A write that makes only its own bytes durable, as with O_DSYNC. `data` outlives the operation.
   [[nodiscard]] bool DurableWrite(const std::string& name, std::uint64_t offset,
-                                  std::string_view data);
+                                  const BufferChain& data);
   [[nodiscard]] bool Allocate(const std::string& name, std::uint64_t size);
 
   void Truncate(const std::string& name, std::uint64_t size);

@@ -21,6 +21,7 @@
 #include "runtime/log_syncs.h"
 #include "runtime/real/direct_writer.h"
 #include "runtime/real/disk_faults.h"
+#include "runtime/real/io_vectors.h"
 #include "runtime/real/system_error.h"
 #include "runtime/writeback.h"
 
@@ -29,6 +30,8 @@ namespace {
 
 constexpr std::size_t kInlineWriteMax = 64u << 10;
 constexpr std::size_t kInlineReadMax = 640u << 10;  // about 50 microseconds of copying
+// A larger file that is not a log is likely to be read soon, so it goes through the page cache.
+constexpr std::size_t kDirectStringMax = 1u << 20;
 
 std::unexpected<Error> FromErrno(int error, const char* call, const std::string& path,
                                  Outcome outcome = Outcome::kNotApplied) {
@@ -48,16 +51,18 @@ struct Descriptor {
 };
 using DescriptorPtr = std::shared_ptr<const Descriptor>;
 
-Status WriteAll(const Descriptor& file, std::uint64_t offset, std::string_view data) {
+Status WriteAll(const Descriptor& file, std::uint64_t offset, const BufferChain& data) {
   DiskOperation operation;
   if (!operation.Write(operation.NameOf(file.fd), offset, data.size())) {
     return FromErrno(ENOSPC, "pwrite", file.path, Outcome::kUnknown);
   }
-  while (!data.empty()) {
-    const ssize_t n = ::pwrite(file.fd, data.data(), data.size(), static_cast<off_t>(offset));
+  for (ChainReader rest(data); rest.remaining() > 0;) {
+    const IoVectors next(rest, rest.remaining());
+    const ssize_t n = ::pwritev(file.fd, next.pieces.data(), static_cast<int>(next.count),
+                                static_cast<off_t>(offset));
     if (n < 0 && errno == EINTR) continue;
     if (n < 0) return FromErrno(errno, "pwrite", file.path, Outcome::kUnknown);
-    data.remove_prefix(static_cast<std::size_t>(n));
+    rest.Skip(static_cast<std::size_t>(n));
     offset += static_cast<std::uint64_t>(n);
   }
   operation.Succeeded();
@@ -85,7 +90,7 @@ Status WriteDirtyPages(const Descriptor& file) {
 }
 
 /// Returns what DirectWriter::WriteAndSync does.
-int WriteDirectly(const Descriptor& file, std::uint64_t offset, std::string_view data) {
+int WriteDirectly(const Descriptor& file, std::uint64_t offset, const BufferChain& data) {
   DiskOperation operation;
   if (!operation.DurableWrite(operation.NameOf(file.fd), offset, data)) return ENOSPC;
   const int error = file.direct.WriteAndSync(file.fd, offset, data);
@@ -100,12 +105,14 @@ int AllocateBlocks(const Descriptor& file, std::uint64_t size) {
   return ::posix_fallocate(file.fd, 0, static_cast<off_t>(size));
 }
 
-Result<std::string> ReadAll(const Descriptor& file, std::uint64_t offset, std::size_t size) {
-  struct stat status{};
-  if (::fstat(file.fd, &status) != 0) return FromErrno(errno, "fstat", file.path);
-  const auto end = static_cast<std::uint64_t>(status.st_size);
-  if (offset >= end) return std::string();
-  std::string out(std::min<std::uint64_t>(size, end - offset), '\0');
+/// Whether the page cache could fill all of `out`. It never waits for the device.
+bool ReadCached(const Descriptor& file, std::uint64_t offset, std::span<char> out) {
+  const iovec into{out.data(), out.size()};
+  return ::preadv2(file.fd, &into, 1, static_cast<off_t>(offset), RWF_NOWAIT) == std::ssize(out);
+}
+
+/// Returns how much of `out` it has filled, which is less than all only at the file's end.
+Result<std::size_t> ReadSpan(const Descriptor& file, std::uint64_t offset, std::span<char> out) {
   std::size_t done = 0;
   while (done < out.size()) {
     const ssize_t n =
@@ -115,6 +122,16 @@ Result<std::string> ReadAll(const Descriptor& file, std::uint64_t offset, std::s
     if (n == 0) break;
     done += static_cast<std::size_t>(n);
   }
+  return done;
+}
+
+Result<std::string> ReadAll(const Descriptor& file, std::uint64_t offset, std::size_t size) {
+  struct stat status{};
+  if (::fstat(file.fd, &status) != 0) return FromErrno(errno, "fstat", file.path);
+  const auto end = static_cast<std::uint64_t>(status.st_size);
+  if (offset >= end) return std::string();
+  std::string out(std::min<std::uint64_t>(size, end - offset), '\0');
+  COT_ASSIGN(const std::size_t done, ReadSpan(file, offset, out));
   out.resize(done);
   return out;
 }
@@ -127,18 +144,19 @@ std::int64_t NowNs() {
   return std::int64_t{1'000'000'000} * now.tv_sec + now.tv_nsec;
 }
 
-Status WriteAndSync(const Descriptor& file, std::uint64_t offset, std::string_view data) {
-  const int error = WriteDirectly(file, offset, data);
+Status WriteAndSync(const Descriptor& file, std::uint64_t offset, const BufferChain& data,
+                    bool direct) {
+  const int error = direct ? WriteDirectly(file, offset, data) : EINVAL;
   if (error == 0) return Ok();
   if (error != EINVAL) return FromErrno(error, "pwritev2", file.path, Outcome::kUnknown);
   COT_TRY(WriteAll(file, offset, data));
   return SyncData(file);
 }
 
-Status WriteAndSyncTimed(const Descriptor& file, std::uint64_t offset, std::string_view data,
-                         std::atomic<std::int64_t>& sync_ns) {
+Status WriteAndSyncTimed(const Descriptor& file, std::uint64_t offset, const BufferChain& data,
+                         bool direct, std::atomic<std::int64_t>& sync_ns) {
   const std::int64_t start = NowNs();
-  COT_TRY(WriteAndSync(file, offset, data));
+  COT_TRY(WriteAndSync(file, offset, data, direct));
   const std::int64_t before = sync_ns.load(std::memory_order_relaxed);
   sync_ns.store(before + (NowNs() - start - before) / 8, std::memory_order_relaxed);
   return Ok();
@@ -160,14 +178,25 @@ class RealFile final : public File, public Writeback {
   }
 
   Task<Result<std::string>> Read(std::uint64_t offset, std::size_t size) override;
-  Task<Status> Write(std::uint64_t offset, std::string data) override;
+  Task<Result<MutableBuffer>> ReadInto(std::uint64_t offset, std::size_t size,
+                                       MutableBuffer into) override;
+  Task<Status> Write(std::uint64_t offset, std::string data) override {
+    return WriteChain(offset, BufferChain(std::move(data)));
+  }
+  Task<Status> WriteChain(std::uint64_t offset, BufferChain data) override;
   Task<Status> Sync() override {
     return pool_.Run([file = file_] { return SyncData(*file); });
   }
   Task<Status> WriteBack() override {
     return pool_.Run([file = file_] { return WriteDirtyPages(*file); });
   }
-  Task<Status> WriteAndSync(std::uint64_t offset, std::string data) override;
+  Task<Status> WriteAndSync(std::uint64_t offset, std::string data) override {
+    const bool direct = data.size() <= kDirectStringMax;
+    return WriteDurably(offset, BufferChain(std::move(data)), direct);
+  }
+  Task<Status> WriteChainAndSync(std::uint64_t offset, BufferChain data) override {
+    return WriteDurably(offset, std::move(data), /*direct=*/true);
+  }
   Task<Status> Truncate(std::uint64_t size) override {
     return pool_.Run([file = file_, size]() -> Status {
       DiskOperation operation;
@@ -187,9 +216,9 @@ class RealFile final : public File, public Writeback {
       if (error != 0) return FromErrno(error, "fallocate", file->path);
       // Blocks that were only reserved cost a journal commit at their first write, which doubles
       // the time of each fdatasync; so they are written once here, off everybody's path.
-      const std::string zeros(1u << 20, '\0');
+      const Buffer zeros(std::string(1u << 20, '\0'));
       for (auto at = static_cast<std::uint64_t>(before.st_size); at < size; at += zeros.size()) {
-        COT_TRY(WriteAll(*file, at, std::string_view(zeros).substr(0, size - at)));
+        COT_TRY(WriteAll(*file, at, BufferChain(zeros.Slice(0, size - at))));
       }
       return Ok();
     });
@@ -201,22 +230,24 @@ class RealFile final : public File, public Writeback {
   }
 
  private:
+  Task<Status> WriteDurably(std::uint64_t offset, BufferChain data, bool direct);
+
   Reactor& reactor_;
   OffloadPool& pool_;
   SyncNs sync_ns_;
   DescriptorPtr file_;
 };
 
-Task<Status> RealFile::WriteAndSync(std::uint64_t offset, std::string data) {
+Task<Status> RealFile::WriteDurably(std::uint64_t offset, BufferChain data, bool direct) {
   ++LogSyncs();
   if (data.size() <= kInlineWriteMax &&
       sync_ns_->load(std::memory_order_relaxed) < RealDisk::kInlineSyncMax.count()) {
     const bool quiet = co_await reactor_.Quiet();
-    if (quiet) co_return WriteAndSyncTimed(*file_, offset, data, *sync_ns_);
+    if (quiet) co_return WriteAndSyncTimed(*file_, offset, data, direct, *sync_ns_);
   }
-  auto result =
-      co_await pool_.Run([file = file_, offset, data = std::move(data), sync_ns = sync_ns_] {
-        return WriteAndSyncTimed(*file, offset, data, *sync_ns);
+  auto result = co_await pool_.Run(
+      [file = file_, offset, data = std::move(data), direct, sync_ns = sync_ns_] {
+        return WriteAndSyncTimed(*file, offset, data, direct, *sync_ns);
       });
   co_return result;
 }
@@ -226,16 +257,30 @@ Task<Result<std::string>> RealFile::Read(std::uint64_t offset, std::size_t size)
   if (size <= kInlineReadMax) {
     std::string out;
     out.resize_and_overwrite(size, [size](char*, std::size_t) { return size; });
-    const iovec into{out.data(), out.size()};
-    const ssize_t n = ::preadv2(file_->fd, &into, 1, static_cast<off_t>(offset), RWF_NOWAIT);
-    if (n == static_cast<ssize_t>(size)) co_return out;
+    if (ReadCached(*file_, offset, out)) co_return out;
   }
   auto result =
       co_await pool_.Run([file = file_, offset, size] { return ReadAll(*file, offset, size); });
   co_return result;
 }
 
-Task<Status> RealFile::Write(std::uint64_t offset, std::string data) {
+Task<Result<MutableBuffer>> RealFile::ReadInto(std::uint64_t offset, std::size_t size,
+                                               MutableBuffer into) {
+  into.Reserve(into.size() + size);
+  if (size <= kInlineReadMax && ReadCached(*file_, offset, into.spare().first(size))) {
+    into.Commit(size);
+    co_return std::move(into);
+  }
+  auto read = [file = file_, offset, size,
+               into = std::move(into)]() mutable -> Result<MutableBuffer> {
+    COT_ASSIGN(const std::size_t done, ReadSpan(*file, offset, into.spare().first(size)));
+    into.Commit(done);
+    return std::move(into);
+  };
+  co_return co_await pool_.Run(std::move(read));
+}
+
+Task<Status> RealFile::WriteChain(std::uint64_t offset, BufferChain data) {
   if (data.size() <= kInlineWriteMax) co_return WriteAll(*file_, offset, data);
   auto result = co_await pool_.Run(
       [file = file_, offset, data = std::move(data)] { return WriteAll(*file, offset, data); });

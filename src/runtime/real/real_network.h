@@ -15,6 +15,7 @@ class RealStream final : public MovableStream {
   ~RealStream() override { socket_->Close(); }
   Task<Result<std::size_t>> Read(std::span<char> into) override;
   Task<Status> Write(std::string data) override;
+  Task<Status> WriteChain(BufferChain data) override;
   void ShutdownWrite() override;
   void Close() override { socket_->Close(); }
   Address peer() const override { return peer_; }

@@ -2,11 +2,11 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-#include <algorithm>
 #include <cerrno>
 #include <cstring>
 #include <utility>
 
+#include "runtime/real/io_vectors.h"
 #include "runtime/real/real_network.h"
 #include "runtime/real/real_world.h"
 
@@ -15,6 +15,15 @@ namespace coterie::runtime {
 namespace {
 /// The kernel would take megabytes in one call, and copy them meanwhile.
 constexpr std::size_t kSentAtOnce = 256u << 10;
+
+ssize_t SendSome(int fd, const ChainReader& unsent) {
+  IoVectors next(unsent, kSentAtOnce);
+  // For a single piece, send saves the kernel from copying a header and a vector.
+  if (next.count == 1)
+    return ::send(fd, next.pieces[0].iov_base, next.pieces[0].iov_len, MSG_NOSIGNAL);
+  const msghdr message{.msg_iov = next.pieces.data(), .msg_iovlen = next.count};
+  return ::sendmsg(fd, &message, MSG_NOSIGNAL);
+}
 }  // namespace
 
 Task<Result<std::size_t>> RealStream::Read(std::span<char> into) {
@@ -39,16 +48,19 @@ Task<Result<std::size_t>> RealStream::Read(std::span<char> into) {
 }
 
 Task<Status> RealStream::Write(std::string data) {
+  return WriteChain(BufferChain(std::move(data)));
+}
+
+Task<Status> RealStream::WriteChain(BufferChain data) {
   const Socket::Ref socket = socket_;
-  std::size_t sent = 0;
-  while (sent < data.size()) {
+  ChainReader unsent(data);
+  while (unsent.remaining() > 0) {
     co_await Socket::Turn(*socket, Socket::kWrite);
     if (socket->closed()) co_return FailUnknown(ErrorCode::kConnectionClosed, "closed here");
     if (socket->ready(Socket::kWrite)) {
-      const std::size_t some = std::min(data.size() - sent, kSentAtOnce);
-      const ssize_t n = ::send(socket->fd(), data.data() + sent, some, MSG_NOSIGNAL);
+      const ssize_t n = SendSome(socket->fd(), unsent);
       if (n >= 0) {
-        sent += static_cast<std::size_t>(n);
+        unsent.Skip(static_cast<std::size_t>(n));
         socket->Moved(Socket::kWrite, static_cast<std::size_t>(n));
         continue;
       }

@@ -63,17 +63,18 @@ TEST(DirectWriter, WritesWholeSectorsAndRefusesTheRest) {
   ASSERT_GE(fd, 0);
   ASSERT_EQ(::unlink(name), 0);
   DirectWriter direct;
-  const std::string sector(DirectWriter::kSectorBytes, 's');
-  EXPECT_EQ(direct.WriteAndSync(fd, 0, ""), EINVAL);
-  EXPECT_EQ(direct.WriteAndSync(fd, 0, "half"), EINVAL);
+  const BufferChain sector(std::string(DirectWriter::kSectorBytes, 's'));
+  EXPECT_EQ(direct.WriteAndSync(fd, 0, {}), EINVAL);
+  EXPECT_EQ(direct.WriteAndSync(fd, 0, BufferChain("half")), EINVAL);
   EXPECT_EQ(direct.WriteAndSync(fd, 100, sector), EINVAL);
-  EXPECT_EQ(direct.WriteAndSync(fd, 0, std::string(DirectWriter::kBytesMax + 512, 'x')), EINVAL);
   const int written = direct.WriteAndSync(fd, 512, sector);
   EXPECT_TRUE(written == 0 || written == EINVAL);
   char read[512];
   if (written == 0) {
     ASSERT_EQ(::pread(fd, read, sizeof read, 512), 512);
-    EXPECT_EQ(std::string_view(read, sizeof read), sector);
+    EXPECT_EQ(std::string_view(read, sizeof read), sector.ToString());
+    const BufferChain large(std::string(DirectWriter::kStepBytes + 512, 'x'));
+    EXPECT_EQ(direct.WriteAndSync(fd, 0, large), 0);
   }
   ::close(fd);
 
