@@ -30,6 +30,11 @@ namespace {
 constexpr std::size_t kSharedFrameBytesMax = 4u << 20;
 constexpr std::size_t kJoinedBytesMax = 256u << 10;
 constexpr Duration kMarkRetry = 10s;
+
+/// Makes the next copy of `records` cheap. A few bytes cost less to copy than to share.
+void ShareIfLarge(BufferChain& records) {
+  if (records.inline_bytes().size() >= BufferChain::kReferenceBytesMin) records.ShareInlineBytes();
+}
 }  // namespace
 
 class Wal::Impl {
@@ -41,6 +46,7 @@ class Wal::Impl {
         segments_(world, dir_, options.segment_bytes),
         given_(world.executor()),
         written_(world.executor()),
+        grown_(world.executor()),
         queued_(world.metrics().histogram(Metric::kWalQueueDuration)),
         synced_(world.metrics().histogram(Metric::kWalSyncDuration)),
         told_(world.metrics().AddSource([this](MetricSamples& out) { Tell(out); })) {}
@@ -49,6 +55,7 @@ class Wal::Impl {
   Task<Status> Append(WalBatch batch);
   void AppendLater(WalBatch batch);
   Task<void> AllDurable(bool hurry);
+  Task<void> AwaitGrowth() { co_await grown_.Wait(); }
   const std::string& cut() const { return cut_; }
   bool only_marked() const { return only_marked_; }
   void NoteDisk(bool full);
@@ -86,9 +93,9 @@ class Wal::Impl {
   Task<void> WriteLoop();
   std::uint64_t Gather();
   Task<Status> Roll();
-  std::string BuildFrame();
-  void AddRecords(WalBatch& batch, std::string& frame);
-  Task<Status> WriteFrame(std::string frame);
+  BufferChain BuildFrame();
+  void AddRecords(WalBatch& batch, BufferChain& frame);
+  Task<Status> WriteFrame(BufferChain frame);
   void Answer();
   void Fail(std::string_view doing, const Error& error);
 
@@ -122,6 +129,8 @@ class Wal::Impl {
   bool only_marked_ = false;
   runtime::Notification given_;
   runtime::Notification written_;
+  runtime::Notification grown_;
+  std::uint64_t grown_at_ = 0;  // stats_.bytes at its last notification
   Histogram& queued_;
   Histogram& synced_;
   const std::shared_ptr<const Metrics::Source> told_;
@@ -153,7 +162,7 @@ Task<Status> Wal::Impl::Open() {
   if (only_marked_) cut_ = fmt::format("{} is marked for a rebuild", dir_);
   COT_CO_TRY(co_await MarkEnd());
   COT_CO_ASSIGN(file_, co_await segments_.Start(segment_));
-  COT_CO_TRY(co_await WriteFrame(std::move(recovered.first_frame)));
+  COT_CO_TRY(co_await WriteFrame(BufferChain(std::move(recovered.first_frame))));
   segments_.Advance(oldest_, segment_ + 1);
   scope_.Spawn(WriteLoop());
   scope_.Spawn(MarkLoop());
@@ -204,7 +213,7 @@ Task<Status> Wal::Impl::MarkEnd() {
 }
 
 void Wal::Impl::NoteDisk(bool full) {
-  segments_.KeepForReuse(full ? 1 : wal::Segments::kRecycledMax);
+  segments_.NoteDisk(full);
   if (!full || !segments_.ready() || index_.OldestSegment(segment_) == oldest_) return;
   roll_wanted_ = true;
   given_.NotifyAll();
@@ -352,13 +361,13 @@ Task<Status> Wal::Impl::Roll() {
   co_return Ok();
 }
 
-std::string Wal::Impl::BuildFrame() {
-  std::string frame;
+BufferChain Wal::Impl::BuildFrame() {
+  BufferChain frame;
   if (offset_ == 0) {
-    frame.resize(wal::kHeaderBytes);
+    frame.inline_bytes().resize(wal::kHeaderBytes);
     oldest_ = index_.OldestSegment(segment_);
-    wal::PutSegmentStart(frame, oldest_);
-    index_.PutCheckpoint(frame);
+    wal::PutSegmentStart(frame.inline_bytes(), oldest_);
+    index_.PutCheckpoint(frame.inline_bytes());
   }
   // The list is not changed while it is walked: front() is taken out and put back at the end.
   ListNode built;
@@ -376,7 +385,7 @@ std::string Wal::Impl::BuildFrame() {
 
 /// Notes the batch's records in the index, decides what its compactions discard, and moves the
 /// bytes out.
-void Wal::Impl::AddRecords(WalBatch& batch, std::string& frame) {
+void Wal::Impl::AddRecords(WalBatch& batch, BufferChain& frame) {
   using wal::RecordType;
   if (batch.empty()) return;
   for (const WalBatch::Note& note : batch.notes_) {
@@ -386,7 +395,7 @@ void Wal::Impl::AddRecords(WalBatch& batch, std::string& frame) {
         index_.PutEntry(note.shard, note.index, note.term, segment_);
         break;
       case RecordType::kHardState: {
-        std::string_view bytes = std::string_view(batch.frame_).substr(note.at);
+        std::string_view bytes = std::string_view(batch.frame_.inline_bytes()).substr(note.at);
         const auto record = wal::GetRecord(bytes);
         COT_ASSERT(record.has_value());
         index_.PutHardState(note.shard, record->bytes);
@@ -394,7 +403,7 @@ void Wal::Impl::AddRecords(WalBatch& batch, std::string& frame) {
       }
       case RecordType::kCompaction:
         if (index_.Discards(note.shard, note.index, note.term)) {
-          batch.frame_[note.at] = static_cast<char>(RecordType::kReset);
+          batch.frame_.inline_bytes()[note.at] = static_cast<char>(RecordType::kReset);
           index_.Reset(note.shard, note.index, note.term);
         } else {
           index_.Compact(note.shard, note.index, note.term);
@@ -410,21 +419,20 @@ void Wal::Impl::AddRecords(WalBatch& batch, std::string& frame) {
   if (frame.empty()) {
     frame = std::move(batch.frame_);
   } else {
-    // With room for the padding, sealing a large frame does not copy it again.
-    if (frame.size() + batch.frame_.size() > frame.capacity())
-      frame.reserve(frame.size() + batch.frame_.size() + unit_);
-    frame.append(batch.frame_, wal::kHeaderBytes);
+    ShareIfLarge(batch.frame_);
+    frame.Append(batch.frame_, wal::kHeaderBytes);
   }
 }
 
-Task<Status> Wal::Impl::WriteFrame(std::string frame) {
+Task<Status> Wal::Impl::WriteFrame(BufferChain frame) {
   wal::SealFrame(frame, {log_id_, segment_, offset_}, next_number_, unit_);
+  ShareIfLarge(frame);  // each attempt takes a copy
   const std::uint64_t bytes = frame.size();
   const Instant began = world_.BootNow();
   bool full = false;
   for (;;) {
-    Task<Status> write = COT_WAL_MUTANT(kNoFrameSync) ? file_->Write(offset_, frame)
-                                                      : file_->WriteAndSync(offset_, frame);
+    Task<Status> write = COT_WAL_MUTANT(kNoFrameSync) ? file_->WriteChain(offset_, frame)
+                                                      : file_->WriteChainAndSync(offset_, frame);
     Status written = co_await std::move(write);
     if (COT_WAL_MUTANT(kRetriesFailedSync) && !written) written = co_await file_->Sync();
     if (written) break;
@@ -442,6 +450,10 @@ Task<Status> Wal::Impl::WriteFrame(std::string frame) {
   written_.NotifyAll();
   ++stats_.batches;
   stats_.bytes += bytes;
+  if (stats_.bytes - grown_at_ >= options_.segment_bytes / 4) {
+    grown_at_ = stats_.bytes;
+    grown_.NotifyAll();
+  }
   co_return Ok();
 }
 
@@ -493,6 +505,7 @@ void Wal::NoteDisk(bool full) { impl_->NoteDisk(full); }
 Task<Status> Wal::ForgetCut() { return impl_->ForgetCut(); }
 Task<Status> Wal::MarkEnd() { return impl_->MarkEnd(); }
 Task<void> Wal::Settled() { return impl_->AllDurable(false); }
+Task<void> Wal::AwaitGrowth() { return impl_->AwaitGrowth(); }
 WalExtent Wal::extent() const { return impl_->extent(); }
 WalStats Wal::stats() const { return impl_->stats(); }
 

@@ -38,10 +38,8 @@ class WalBatch {
  public:
   void PutEntry(ShardId shard, LogIndex index, Term term, std::uint8_t kind,
                 std::string_view payload);
-  /// These refer to a large payload instead of copying it.
+  /// Refers to a large payload instead of copying it.
   void PutEntry(ShardId shard, LogIndex index, Term term, std::uint8_t kind, const Buffer& payload);
-  void PutEntry(ShardId shard, LogIndex index, Term term, std::uint8_t kind,
-                const BufferChain& payload);
   void PutHardState(ShardId shard, std::string_view hard_state);
   /// Entries up to `index` are no longer needed. With `index` past the last entry, or with a term
   /// other than that entry's (a snapshot was installed, [Raft §7]), it discards them all, and the
@@ -132,8 +130,8 @@ class Wal {
   bool only_marked() const;
   /// What was cut is made good. Answers when that is durable.
   runtime::Task<Status> ForgetCut();
-  /// Whether the disk is full, told again and again while it is: then a new segment begins as soon
-  /// as older ones are not needed any more, so that they go, and few files are kept for reuse.
+  /// To be called periodically. It removes the spare files of an idle log or a full disk. On a full
+  /// disk, a new segment also begins as soon as older ones are not needed, so that they can go.
   void NoteDisk(bool full);
   /// Marks the log's end where it is now, for a stop: later damage of it is noticed.
   runtime::Task<Status> MarkEnd();
@@ -159,6 +157,9 @@ class Wal {
   runtime::Task<void> Flush();
   /// Answers when everything given before is durable; hurries nothing.
   runtime::Task<void> Settled();
+  /// Returns each time that the log has grown by a quarter of a segment. A timer would be too late
+  /// for a quiet shard to release the old segments of a fast log.
+  runtime::Task<void> AwaitGrowth();
 
   WalStats stats() const;
   WalExtent extent() const;

@@ -19,11 +19,12 @@ std::uint32_t Checksum(std::string_view header, std::string_view body) {
 void PutType(std::string& out, RecordType type) { out.push_back(static_cast<char>(type)); }
 }  // namespace
 
-void SealFrame(std::string& frame, FramePlace place, std::uint64_t number, std::uint32_t unit) {
+void SealFrame(BufferChain& frame, FramePlace place, std::uint64_t number, std::uint32_t unit) {
   COT_ASSERT(unit >= kAlignment && unit % kAlignment == 0 && unit / kAlignment <= UINT16_MAX);
   COT_ASSERT(frame.size() > kHeaderBytes);
   COT_ASSERT(frame.size() - kHeaderBytes <= UINT32_MAX);
-  char* header = frame.data();
+  COT_ASSERT(frame.piece(0).size() >= kHeaderBytes);
+  char* header = frame.inline_bytes().data();
   StoreFixed32(header, kMagic);
   const std::uint32_t sectors = unit == kAlignment ? 0 : unit / kAlignment;
   StoreFixed32(header + 4, (sectors == 0 ? 1u : kVersion) | sectors << 16);
@@ -32,9 +33,9 @@ void SealFrame(std::string& frame, FramePlace place, std::uint64_t number, std::
   StoreFixed64(header + 24, place.offset);
   StoreFixed64(header + 32, number);
   StoreFixed32(header + 40, static_cast<std::uint32_t>(frame.size() - kHeaderBytes));
-  const std::string_view bytes = frame;
-  StoreFixed32(header + kChecksumAt, Checksum(bytes, bytes.substr(kHeaderBytes)));
-  frame.resize(AlignUp(frame.size(), unit), '\0');
+  StoreFixed32(header + kChecksumAt,
+               Crc32cOfChain(frame, kHeaderBytes, Crc32c({header, kChecksumAt})));
+  frame.inline_bytes().append(AlignUp(frame.size(), unit) - frame.size(), '\0');
 }
 
 std::optional<FrameHeader> ParseHeader(std::string_view bytes) {
@@ -65,12 +66,18 @@ void PutSegmentStart(std::string& out, std::uint64_t oldest_segment) {
 
 void PutEntry(std::string& out, ShardId shard, LogIndex index, Term term, std::uint8_t kind,
               std::string_view payload) {
+  PutEntryHead(out, shard, index, term, kind, payload.size());
+  out.append(payload);
+}
+
+void PutEntryHead(std::string& out, ShardId shard, LogIndex index, Term term, std::uint8_t kind,
+                  std::size_t payload_bytes) {
   PutType(out, RecordType::kEntry);
   PutVarint(out, shard.value);
   PutVarint(out, index.value);
   PutVarint(out, term.value);
   out.push_back(static_cast<char>(kind));
-  PutLengthPrefixed(out, payload);
+  PutVarint(out, payload_bytes);
 }
 
 void PutHardState(std::string& out, ShardId shard, std::string_view hard_state) {

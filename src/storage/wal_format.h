@@ -6,6 +6,7 @@
 #include <string>
 #include <string_view>
 
+#include "base/buffer.h"
 #include "base/ids.h"
 #include "base/status.h"
 
@@ -39,8 +40,8 @@ struct FrameHeader {
 
 /// Fills the first kHeaderBytes of `frame`, whose records are the rest, and pads it with zeros to
 /// `unit`, a multiple of kAlignment. A frame of unit kAlignment is of version 1: older programs
-/// read it.
-void SealFrame(std::string& frame, FramePlace place, std::uint64_t number, std::uint32_t unit);
+/// read it. Requires: the header is inline.
+void SealFrame(BufferChain& frame, FramePlace place, std::uint64_t number, std::uint32_t unit);
 /// nullopt: not a header. The checksum is not looked at. Requires: kHeaderBytes bytes.
 std::optional<FrameHeader> ParseHeader(std::string_view bytes);
 /// `bytes`: header and body.

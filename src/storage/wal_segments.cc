@@ -86,7 +86,30 @@ void Segments::Advance(std::uint64_t oldest, std::uint64_t next) {
   COT_ASSERT(!tending_);
   COT_ASSERT(ready_ == nullptr);
   tending_ = true;
+  busy_until_ = world_.Now() + kBusyFor;
   scope_.Spawn(Tend(oldest, next));
+}
+
+std::size_t Segments::ReuseMax() const {
+  if (disk_full_) return 1;
+  return world_.Now() < busy_until_ ? kRecycledBusyMax : kRecycledMax;
+}
+
+void Segments::NoteDisk(bool full) {
+  disk_full_ = full;
+  if (removing_ || recycled_.size() <= ReuseMax()) return;
+  removing_ = true;
+  scope_.Spawn(RemoveSurplus());
+}
+
+// It can run beside Prepare, because both take a path from the list before they suspend.
+Task<void> Segments::RemoveSurplus() {
+  while (recycled_.size() > ReuseMax()) {
+    const std::string path = std::move(recycled_.back());
+    recycled_.pop_back();
+    (void)co_await world_.disk().Remove(path);  // the next Open finds what stays
+  }
+  removing_ = false;
 }
 
 Task<void> Segments::Tend(std::uint64_t oldest, std::uint64_t next) {
@@ -94,11 +117,6 @@ Task<void> Segments::Tend(std::uint64_t oldest, std::uint64_t next) {
     const std::uint64_t number = *on_disk_.begin();
     on_disk_.erase(on_disk_.begin());
     co_await Retire(number);
-  }
-  while (recycled_.size() > reuse_max_) {
-    const std::string path = std::move(recycled_.back());
-    recycled_.pop_back();
-    (void)co_await world_.disk().Remove(path);  // the next Open finds what stays
   }
   const Status prepared = co_await Prepare(next);
   if (!prepared) {
@@ -114,7 +132,7 @@ Task<void> Segments::Tend(std::uint64_t oldest, std::uint64_t next) {
 Task<void> Segments::Retire(std::uint64_t number) {
   const std::string from = PathOf(number);
   const std::string to = fmt::format("{}/{}{:016}{}", dir_, kRecycledPrefix, number, kSuffix);
-  const bool reuse = recycled_.size() < reuse_max_;
+  const bool reuse = recycled_.size() < ReuseMax();
   Status retired;
   if (reuse) {
     retired = co_await world_.disk().Rename(from, to);

@@ -25,8 +25,12 @@ std::optional<std::uint64_t> ParseSegmentName(std::string_view name);
 /// that are no longer needed, since overwriting allocated blocks spares the file system's journal.
 class Segments {
  public:
-  /// Files kept for reuse; more are removed.
+  /// Files that an idle log keeps for reuse; more are removed.
   static constexpr std::size_t kRecycledMax = 8;
+  /// The same within kBusyFor of the start of a segment. Shards release some 20 segments at once,
+  /// and each one that is removed must later be filled with zeros again.
+  static constexpr std::size_t kRecycledBusyMax = 32;
+  static constexpr Duration kBusyFor = 10s;
 
   Segments(runtime::World& world, std::string dir, std::uint64_t segment_bytes);
 
@@ -41,13 +45,16 @@ class Segments {
   void Advance(std::uint64_t oldest, std::uint64_t next);
   /// Whether Take would answer at once.
   bool ready() const { return ready_ != nullptr; }
-  /// From the next Advance on.
-  void KeepForReuse(std::size_t files_max) { reuse_max_ = files_max; }
+  /// In the background: removes the files for reuse that exceed the bound, which is one on a full
+  /// disk.
+  void NoteDisk(bool full);
   /// The segment made ready, waiting for it if need be, and for the space that it takes; meanwhile
   /// kDiskFull holds.
   runtime::Task<Result<std::unique_ptr<runtime::File>>> Take(std::uint64_t number);
 
  private:
+  std::size_t ReuseMax() const;
+  runtime::Task<void> RemoveSurplus();
   runtime::Task<void> Tend(std::uint64_t oldest, std::uint64_t next);
   runtime::Task<void> Retire(std::uint64_t number);
   runtime::Task<Status> Prepare(std::uint64_t number);
@@ -60,7 +67,9 @@ class Segments {
   std::set<std::uint64_t> on_disk_;
   std::vector<std::string> recycled_;  // paths
   std::unique_ptr<runtime::File> ready_;
-  std::size_t reuse_max_ = kRecycledMax;
+  Instant busy_until_{};
+  bool disk_full_ = false;
+  bool removing_ = false;
   bool tending_ = false;
   runtime::Notification tended_;
   runtime::Scope scope_;

@@ -24,6 +24,16 @@ using testing::kWalDir;
 using testing::OpenWal;
 using testing::TestWorld;
 
+/// Seals `frame` as a chain that has a reference among its records.
+void SealInPieces(std::string& frame, wal::FramePlace place, std::uint64_t number,
+                  std::uint32_t unit) {
+  BufferChain chain(frame.substr(0, wal::kHeaderBytes + 1));
+  chain.AppendReference(Buffer(frame.substr(chain.size(), 2)));
+  chain.Append(frame.substr(chain.size()));
+  wal::SealFrame(chain, place, number, unit);
+  frame = chain.ToString();
+}
+
 // Claim: the bytes on the disk are those that README.md shows, so a change of format is never an
 // accident.
 TEST(WalFormat, IsAsDocumented) {
@@ -32,8 +42,8 @@ TEST(WalFormat, IsAsDocumented) {
   wal::PutHardState(frame, ShardId(3), "t2");
   wal::PutCompaction(frame, ShardId(3), LogIndex(299), Term(1));
   const std::size_t bytes = frame.size();
-  wal::SealFrame(frame, {.log_id = 0x1122334455667788, .segment = 7, .offset = 512}, 42,
-                 wal::kAlignment);
+  SealInPieces(frame, {.log_id = 0x1122334455667788, .segment = 7, .offset = 512}, 42,
+               wal::kAlignment);
   EXPECT_EQ(frame.size(), wal::kAlignment);
   EXPECT_EQ(Hex(std::string_view(frame).substr(0, bytes)),
             "4357414c010000008877665544332211070000000000000000020000000000002a00000000000000"
@@ -47,7 +57,7 @@ TEST(WalFormat, IsAsDocumented) {
 TEST(WalFormat, AFrameOfLargerSectorsSaysSo) {
   std::string frame(wal::kHeaderBytes, '\0');
   wal::PutHardState(frame, ShardId(3), "t2");
-  wal::SealFrame(frame, {.log_id = 1, .segment = 7, .offset = 4096}, 42, 4096);
+  SealInPieces(frame, {.log_id = 1, .segment = 7, .offset = 4096}, 42, 4096);
   EXPECT_EQ(frame.size(), 4096u);
   EXPECT_EQ(Hex(std::string_view(frame).substr(0, 8)), "4357414c02000800");
   const auto header = wal::ParseHeader(frame);
@@ -322,6 +332,59 @@ TEST(Wal, ReusesSegmentsOnceNobodyNeedsThem) {
   EXPECT_EQ(shards.at(ShardId(9)).hard_state, "rarely written");
   EXPECT_EQ(shards.at(ShardId(1)).compacted, LogIndex(295));
   EXPECT_EQ(shards.at(ShardId(1)).entries.size(), 5u);
+}
+
+// Claim: the log refers to large payloads until they are durable, and finds the records behind them
+// in batches that were joined or share a frame.
+TEST(Wal, RefersToLargePayloads) {
+  TestWorld world;
+  auto wal = OpenWal(world, {.segment_bytes = 1u << 20});
+  MutableBuffer payload;
+  payload.Append("0123" + std::string(100'000, 'p'));
+  for (std::uint64_t i = 1; i <= 4; ++i) {
+    WalBatch batch = Entry(1, i, std::string(3000, 's'));
+    batch.PutEntry(ShardId(2), LogIndex(i), Term(1), 0, payload.Share(i, 100'000));
+    batch.PutHardState(ShardId(2), std::to_string(i));
+    batch.PutCompaction(ShardId(3), LogIndex(10 * i), Term(1));  // is rewritten to a reset
+    wal->AppendLater(std::move(batch));
+  }
+  EXPECT_TRUE(payload.shared());
+  ASSERT_TRUE(AppendNow(world, *wal, Entry(3, 41, "last")));
+  EXPECT_FALSE(payload.shared());
+  wal.reset();
+  const auto shards = OpenWal(world, {.segment_bytes = 1u << 20})->TakeRecovered();
+  EXPECT_EQ(shards.at(ShardId(2)).hard_state, "4");
+  EXPECT_EQ(shards.at(ShardId(3)).compacted, LogIndex(40));
+  for (std::size_t i = 1; i <= 4; ++i) {
+    EXPECT_TRUE(shards.at(ShardId(2)).entries.at(i - 1).payload == payload.Share(i, 100'000));
+  }
+}
+
+// Claim: a steady log that is compacted in large steps creates no files. Its spare files go
+// without another write when it is idle, and when the disk is full.
+TEST(Wal, KeepsSpareSegmentsOnlyWhileBusy) {
+  TestWorld world;
+  auto wal = OpenWal(world);
+  std::uint64_t index = 0;
+  const auto created_after = [&](int segments) {
+    for (int i = 0; i < segments; ++i) {
+      WalBatch batch = Entry(1, ++index, std::string(3000, 'p'));
+      if (index % 20 == 0) batch.PutCompaction(ShardId(1), LogIndex(index), Term(1));
+      EXPECT_TRUE(AppendNow(world, *wal, std::move(batch)));
+      wal->NoteDisk(false);
+    }
+    return std::ranges::count(world.disk().ops(), DiskOp::Kind::kCreate, &DiskOp::kind);
+  };
+  const auto spare_after = [&](bool full) {
+    wal->NoteDisk(full);
+    world.executor().RunUntil(world.Now() + wal::Segments::kBusyFor);
+    return world.Run(world.disk().List(kWalDir)).value().size() - wal->stats().segments - 1;
+  };
+  const auto warm = created_after(42);
+  EXPECT_EQ(created_after(60), warm);
+  EXPECT_GT(spare_after(false), wal::Segments::kRecycledMax);
+  EXPECT_EQ(spare_after(false), wal::Segments::kRecycledMax);
+  EXPECT_EQ(spare_after(true), 1u);
 }
 
 // Claim: a segment with one live entry is kept, however long the log grows.

@@ -251,6 +251,11 @@ bool Journal::HoldsOldLog() const {
   const bool of_before = state_->kept.front().log_bytes == 0;  // the start: nobody knows how much
   return of_before || log_bytes_held() >= kOnFullDiskMax;
 }
+Task<void> Journal::AwaitOldLog() {
+  do {
+    co_await state_->wal.AwaitGrowth();
+  } while (log_bytes_held() < kLogBytesHeldMax);
+}
 std::uint64_t Journal::waiting() const { return state_->in_flight_bytes + state_->turn.size(); }
 
 }  // namespace coterie::node

@@ -55,6 +55,8 @@ class Journal {
   /// Whether it is to be trimmed although it is quiet: it keeps so much of everybody's log on the
   /// disk; on a full disk 4 MiB are too much.
   bool HoldsOldLog() const;
+  /// Returns when the log has grown, and the journal holds kLogBytesHeldMax of it.
+  runtime::Task<void> AwaitOldLog();
   static constexpr std::uint64_t kLogBytesHeldMax = 128u << 20;
   std::uint64_t waiting() const;  ///< bytes that are not durable yet: the caller's to bound
 

@@ -114,7 +114,7 @@ TEST(LogBounds, QuietGroupsLetTheLogGo) {
   const NodeId leader = cluster.AwaitLeader();
   for (int i = 0; i < 400; ++i) {
     ASSERT_TRUE(cluster.Put(leader, "k", std::string(10'000, 'x')).has_value());
-    if (i % 20 == 0) cluster.sim().RunFor(5s);
+    if (i % 20 == 0) cluster.sim().RunFor(100ms);  // too short for the quiet groups' timers
   }
   for (const NodeId id : kAll) {
     EXPECT_LT(cluster.node(id)->wal_stats().segments, 30U);  // 4 MB are 64 segments

@@ -131,6 +131,14 @@ void RaftReplica::CheckLog() {
   if (SnapshotDue(machine_.applied())) applied_changed_.NotifyAll();
 }
 
+/// Other groups can write gigabytes within kQuietGroupLooks, all of which a quiet one would keep.
+runtime::Task<void> RaftReplica::WatchWalGrowth() {
+  while (!sparse_) {
+    co_await wal_.AwaitGrowth();
+    if (HoldsOldSegments()) applied_changed_.NotifyAll();
+  }
+}
+
 runtime::Task<void> RaftReplica::CompactionLoop() {
   for (;;) {
     const LogIndex applied = machine_.applied();

@@ -321,6 +321,7 @@ class RaftReplica final : public Replica, public AppointedReplica {
   LogIndex LackedAfter() const;
   LogIndex MayForget() const;
   runtime::Task<void> CompactionLoop();
+  runtime::Task<void> WatchWalGrowth();
   bool SnapshotDue(LogIndex applied) const;
   void LetSegmentsGo(LogIndex applied);
   bool HoldsOldSegments() const;

@@ -56,6 +56,7 @@ Status RegisterStore::Load(std::unique_ptr<storage::Engine> engine, std::uint64_
   starts_ = std::max(starts_ + 1, start);
   RecordStart();
   scope_.Spawn(WriteBackLoop());
+  scope_.Spawn(WatchOldLog());
   return Ok();
 }
 
@@ -380,6 +381,14 @@ runtime::Task<Status> RegisterStore::WriteBack() {
   written_ = covered;
   journal_.Trim(covered);
   co_return Ok();
+}
+
+/// This journal always keeps an entry, and others can write many segments within kLooks.
+runtime::Task<void> RegisterStore::WatchOldLog() {
+  for (;;) {
+    co_await journal_.AwaitOldLog();
+    full_.NotifyAll();
+  }
 }
 
 runtime::Task<void> RegisterStore::WriteBackLoop() {

@@ -122,6 +122,7 @@ class RegisterStore {
   void Count(Entries::iterator entry, bool dirty);
   void Evict();
   runtime::Task<void> WriteBackLoop();
+  runtime::Task<void> WatchOldLog();
   storage::Batch Collect(LogIndex covered) const;
 
   runtime::World& world_;
