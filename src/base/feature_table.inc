@@ -135,6 +135,7 @@ COT_FEATURE(kEarlyMapTree, 12)  // a cluster is large above kSmallClusterNodesMa
 COT_FEATURE(kFixedSnapshots, 12)  // a reader settles its time before its first read
 COT_FEATURE(kQueuesStartAtEnd, 12)  // share.auto.offset.reset=latest
 COT_FEATURE(kStreamCleanup, 12)  // stored compaction state; offsets and producer names expire
+COT_FEATURE(kSegmentFiles, 12)  // the large batches of streams lie in segment files
 COT_FEATURE(kRegisterPurge, 12)  // acceptors remove the registers of deleted keys
 COT_FEATURE(kRecordPurge, 12)  // range shards list the owners of their intents
 COT_FEATURE(kIndivisibleShards, 12)  // a range shard says that it cannot be halved

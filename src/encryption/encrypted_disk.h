@@ -65,6 +65,7 @@ class EncryptedDisk final : public runtime::Disk {
   runtime::Task<Result<std::unique_ptr<runtime::File>>> Lock(std::string path) override {
     return raw_.Lock(std::move(path));
   }
+  runtime::FileOpener BlockingOpener() override;
 
  private:
   runtime::World& world_;

@@ -32,6 +32,10 @@ Task<Result<std::string>> ReadFile(Disk& disk, std::string path, std::size_t siz
   co_return content;
 }
 
+FileOpener Disk::BlockingOpener() {
+  return [](const std::string& path) { return Fail(ErrorCode::kUnimplemented, path); };
+}
+
 Task<Status> ReplaceFile(Disk& disk, std::string path, std::string content) {
   const std::string temporary = path + ".tmp";
   COT_CO_TRY(co_await disk.Remove(temporary));

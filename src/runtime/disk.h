@@ -8,6 +8,7 @@
 
 #include "base/buffer.h"
 #include "base/status.h"
+#include "runtime/file_reader.h"
 #include "runtime/task.h"
 
 namespace coterie::runtime {
@@ -77,6 +78,8 @@ class Disk {
   /// Takes an exclusive advisory lock that lives as long as the answer and the process.
   /// Error kDataDirInUse.
   virtual Task<Result<std::unique_ptr<File>>> Lock(std::string path) = 0;
+  /// Opens files for blocking reads. By default it fails with kUnimplemented.
+  virtual FileOpener BlockingOpener();
 };
 
 /// Reads a whole file. Errors as Open and Read; kTooLarge over `size_max`.

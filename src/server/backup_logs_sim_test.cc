@@ -10,6 +10,7 @@
 #include <utility>
 #include <vector>
 
+#include "base/knob.h"
 #include "keyspace/events.h"
 #include "keyspace/streams.h"
 #include "model/streams/batch.h"
@@ -370,6 +371,21 @@ TEST(BackupLogsSim, StreamsComeBackWithWhoReadsThem) {
   const auto done =
       cluster.Run<bool>(NodeId(2), [](Node& node) { return StreamsComeBack(&node); }, 120s);
   ASSERT_TRUE(done) << Describe(done.error());
+}
+
+// With tiny knobs, these small batches go to segment files.
+TEST(BackupLogsSim, StreamsComeBackFromSegmentFiles) {
+  struct TinyKnobs {
+    TinyKnobs() { knob_seed = 2; }
+    ~TinyKnobs() { knob_seed = 0; }
+  } const knobs;
+  NodeCluster cluster(71, 3);
+  cluster.StartAll();
+  cluster.AwaitLeader();
+  const auto done =
+      cluster.Run<bool>(NodeId(2), [](Node& node) { return StreamsComeBack(&node); }, 120s);
+  ASSERT_TRUE(done) << Describe(done.error());
+  EXPECT_GT(cluster.node(NodeId(2))->world().metrics().counter(Metric::kSegmentRead).value(), 0U);
 }
 
 // Whenever a backup is cut, it has a transaction in all of its partitions or in none.

@@ -2,6 +2,8 @@ coterie_library(coterie_storage
   SOURCES backup_block.cc durable_dir.cc engine.cc engine_home.cc engine_memory.cc engine_space.cc snapshot_stream.cc version_map.cc
           job_position.cc nonblocking_read.cc scrub.cc wal_scrub.cc slow_engine.cc write_stall.cc
           wal.cc wal_batch.cc wal_end_mark.cc wal_format.cc wal_index.cc wal_recovery.cc wal_replay.cc wal_segment_reader.cc wal_segments.cc
+          segments/collector.cc segments/commit.cc segments/engine.cc segments/format.cc segments/iterator.cc segments/pending.cc
+          segments/reader.cc segments/scrub.cc segments/writer.cc
   DEPS coterie_crdt coterie_runtime xxhash)
 
 # Apart, so that a simulation is never linked with RocksDB's threads and clocks.
@@ -36,6 +38,9 @@ coterie_test(storage_damage_test SOURCES rocks_damage_test.cc wal_scrub_test.cc
 coterie_test(encryption_test SOURCES ../encryption/encryption_test.cc ../encryption/rotation_sim_test.cc rocks_encryption_test.cc
   DEPS coterie_storage_rocksdb coterie_storage_testing coterie_runtime_sim
   LONG "RotationSim.*WithMoreSeeds:RotationSim.FindsEveryMutant")
+
+coterie_test(storage_segments_test SOURCES segments/engine_test.cc segments/property_test.cc
+  DEPS coterie_storage coterie_runtime_sim)
 
 coterie_test(storage_wal_mutants_test SOURCES wal_mutant_test.cc testing/wal_trace.cc
   DEPS coterie_storage_testing)

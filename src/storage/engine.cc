@@ -28,6 +28,16 @@ Batch BatchOf(const SortedRecords& records) {
   return batch;
 }
 
+Status Engine::WriteShared(Batch batch, std::vector<ValueRest> rests) {
+  for (const ValueRest& rest : rests) batch.Extend(rest.change, rest.bytes.view());
+  return Write(std::move(batch));
+}
+
+std::unique_ptr<Iterator> Engine::IterateHeads(std::string lower, std::string upper,
+                                               const ReadView* view) const {
+  return Iterate(std::move(lower), std::move(upper), view);
+}
+
 std::unique_ptr<Ingestion> Engine::Ingest(SortedRecords records) {
   return std::make_unique<BatchIngestion>(*this, std::move(records));
 }

@@ -9,6 +9,7 @@
 #include <utility>
 #include <vector>
 
+#include "base/buffer.h"
 #include "base/status.h"
 #include "runtime/task.h"
 #include "runtime/world.h"
@@ -42,6 +43,11 @@ class Batch {
     bytes_ += key.size() + map.size();
     changes_.push_back({Kind::kMerge, std::move(key), std::move(map)});
   }
+  /// Appends to the value of the put with index `change`.
+  void Extend(std::size_t change, std::string_view bytes) {
+    bytes_ += bytes.size();
+    changes_[change].value += bytes;
+  }
   const std::vector<Change>& changes() const { return changes_; }
   /// Moves the changes out; the batch is empty afterwards.
   std::vector<Change> TakeChanges() {
@@ -58,6 +64,14 @@ class Batch {
  private:
   std::vector<Change> changes_;
   std::size_t bytes_ = 0;
+};
+
+/// An Engine may store a large value in two parts. The head has at least so many bytes.
+inline constexpr std::size_t kHeadBytes = 64;
+/// What follows the head of a value, for Engine::WriteShared.
+struct ValueRest {
+  std::size_t change;  ///< the index of the head's put in its Batch
+  Buffer bytes;
 };
 
 /// Records for Engine::Ingest.
@@ -105,6 +119,11 @@ class Iterator {
   virtual void Prev() = 0;
   virtual std::string_view key() const = 0;
   virtual std::string_view value() const = 0;
+  /// With Engine::IterateHeads, so many bytes of the value follow value().
+  virtual std::size_t rest_size() const { return 0; }
+  /// Returns those bytes, verified. After a cache miss the iterator stays valid, so that the caller
+  /// can have further values fetched with it. Errors: as status.
+  virtual Result<Buffer> ReadRest() { return Buffer(); }
   /// Why it stopped being Valid: ok at an end, kCorruptState or kIo on damage.
   virtual Status status() const = 0;
 };
@@ -118,6 +137,9 @@ class Engine {
   virtual ~Engine() = default;
   /// Errors (kIo, kDiskFull, kCorruptState) leave the Engine unusable: crash and recover.
   virtual Status Write(Batch batch) = 0;
+  /// As Write, with values that an Engine may take without a copy. `rests` are in the batch's
+  /// order.
+  virtual Status WriteShared(Batch batch, std::vector<ValueRest> rests);
   /// Puts many records without passing them through memory, and without blocking. They count as one
   /// batch that is written at some moment before Poll returns true, so until then nothing else may
   /// change their keys. Without space it waits for some, and kDiskFull holds meanwhile.
@@ -130,6 +152,10 @@ class Engine {
   /// yet positioned. Destroy it before the Engine and before `view`.
   virtual std::unique_ptr<Iterator> Iterate(std::string lower, std::string upper,
                                             const ReadView* view = nullptr) const = 0;
+  /// As Iterate, but Iterator::value may be only the head, and the rest is not loaded until asked
+  /// for.
+  virtual std::unique_ptr<Iterator> IterateHeads(std::string lower, std::string upper,
+                                                 const ReadView* view = nullptr) const;
   /// The first of the records whose keys are `prefix` and a version of eight bytes, in order;
   /// nullopt: there is none, which an Engine may know without a search. `prefix` must not be the
   /// beginning of other records' prefixes.

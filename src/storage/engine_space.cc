@@ -59,6 +59,8 @@ class RegionIterator final : public Iterator {
   void Prev() override { all_->Prev(); }
   std::string_view key() const override { return all_->key().substr(kRegionBytes); }
   std::string_view value() const override { return all_->value(); }
+  std::size_t rest_size() const override { return all_->rest_size(); }
+  Result<Buffer> ReadRest() override { return all_->ReadRest(); }
   Status status() const override { return all_->status(); }
 
  private:
@@ -95,7 +97,8 @@ class RegionEngine final : public Engine {
 
   std::uint32_t region() const { return region_; }
 
-  Status Write(Batch batch) override {
+  Status Write(Batch batch) override { return WriteShared(std::move(batch), {}); }
+  Status WriteShared(Batch batch, std::vector<ValueRest> rests) override {
     Batch out;
     for (Batch::Change& change : batch.TakeChanges()) {
       change.key.insert(0, prefix_);
@@ -114,7 +117,7 @@ class RegionEngine final : public Engine {
           break;
       }
     }
-    return space_.Write(std::move(out));
+    return space_.Write(std::move(out), std::move(rests));
   }
   std::unique_ptr<Ingestion> Ingest(SortedRecords records) override {
     auto own = std::move(records.for_each);
@@ -139,6 +142,12 @@ class RegionEngine final : public Engine {
     std::string end = upper.empty() ? end_ : prefix_ + upper;
     return std::make_unique<RegionIterator>(prefix_,
                                             all().Iterate(prefix_ + lower, std::move(end), view));
+  }
+  std::unique_ptr<Iterator> IterateHeads(std::string lower, std::string upper,
+                                         const ReadView* view) const override {
+    std::string end = upper.empty() ? end_ : prefix_ + upper;
+    return std::make_unique<RegionIterator>(
+        prefix_, all().IterateHeads(prefix_ + lower, std::move(end), view));
   }
   Result<std::optional<Record>> FirstVersion(std::string_view prefix) const override {
     COT_ASSIGN(auto found, all().FirstVersion(prefix_ + std::string(prefix)));
@@ -200,10 +209,19 @@ EngineSpace::~EngineSpace() = default;
 Task<Result<std::unique_ptr<EngineSpace>>> EngineSpace::Open(World& world, EngineFactory factory,
                                                              std::string dir) {
   COT_CO_ASSIGN(auto engine, co_await factory(world, std::move(dir)));
+  co_return Over(world, std::move(engine));
+}
+
+Result<std::unique_ptr<EngineSpace>> EngineSpace::Over(World& world,
+                                                       std::unique_ptr<Engine> engine) {
   std::unique_ptr<EngineSpace> space(new EngineSpace(world, std::move(engine)));
-  COT_CO_TRY(space->LoadDirectory());
-  COT_CO_TRY(space->FindRegions());
-  co_return std::move(space);
+  COT_TRY(space->LoadDirectory());
+  COT_TRY(space->FindRegions());
+  return space;
+}
+
+std::string_view EngineSpace::WithoutRegion(std::string_view key) {
+  return key.substr(kRegionBytes);
 }
 
 Status EngineSpace::LoadDirectory() {
@@ -231,7 +249,7 @@ Status EngineSpace::FindRegions() {
   std::vector<Region> leftovers;
   std::set<Region> named;
   for (const auto& [owner, region] : current_) named.insert(region);
-  const auto it = engine_->Iterate(PrefixOf(kDirectory + 1), "");
+  const auto it = engine_->IterateHeads(PrefixOf(kDirectory + 1), "");
   for (it->SeekToFirst(); it->Valid();) {
     if (it->key().size() < kRegionBytes) {
       return Fail(ErrorCode::kCorruptState, "a key of a shared engine");
@@ -268,9 +286,9 @@ Result<std::unique_ptr<Engine>> EngineSpace::Replace(std::uint64_t owner) {
   return std::make_unique<RegionEngine>(*this, region);
 }
 
-Status EngineSpace::Write(Batch batch) {
+Status EngineSpace::Write(Batch batch, std::vector<ValueRest> rests) {
   ++written_;
-  return engine_->Write(std::move(batch));
+  return engine_->WriteShared(std::move(batch), std::move(rests));
 }
 
 Task<Status> EngineSpace::Flush() {

@@ -32,6 +32,11 @@ class EngineSpace {
   static runtime::Task<Result<std::unique_ptr<EngineSpace>>> Open(runtime::World& world,
                                                                   EngineFactory factory,
                                                                   std::string dir);
+  /// The same with an Engine that is open.
+  static Result<std::unique_ptr<EngineSpace>> Over(runtime::World& world,
+                                                   std::unique_ptr<Engine> engine);
+  /// A key of the shared Engine as its owner knows it.
+  static std::string_view WithoutRegion(std::string_view key);
   /// After every home and every Engine that came of it.
   ~EngineSpace();
 
@@ -55,7 +60,7 @@ class EngineSpace {
   EngineSpace(runtime::World& world, std::unique_ptr<Engine> engine);
   Status LoadDirectory();
   Status FindRegions();
-  Status Write(Batch batch);
+  Status Write(Batch batch, std::vector<ValueRest> rests = {});
   runtime::Task<Status> Flush();
   Region Begin(std::uint64_t owner);
   std::vector<Region> RegionsOf(std::uint64_t owner) const;

@@ -37,9 +37,13 @@ class DiskRead {
     }
   };
 
+ protected:
+  /// For a fetch that gathers several reads before it starts.
+  void Grow(std::size_t bytes) { size_ += bytes; }
+
  private:
   runtime::Executor& executor_;
-  const std::size_t size_;
+  std::size_t size_;
   bool done_ = false;
   runtime::Notification finished_;
 };

@@ -4,6 +4,7 @@
 
 #include "base/assert.h"
 #include "base/coding.h"
+#include "storage/nonblocking_read.h"
 
 namespace coterie::storage {
 
@@ -20,13 +21,16 @@ std::unexpected<Error> Malformed(std::string_view what) {
 
 SnapshotReader::SnapshotReader(const Engine& engine, std::string lower, std::string upper,
                                std::size_t chunk_bytes)
-    : chunk_bytes_(chunk_bytes),
-      view_(engine.View()),
-      it_(engine.Iterate(std::move(lower), std::move(upper), view_.get())) {
+    : engine_(engine),
+      lower_(std::move(lower)),
+      upper_(std::move(upper)),
+      chunk_bytes_(chunk_bytes),
+      view_(engine.View()) {
   Seek({});
 }
 
 void SnapshotReader::Seek(std::string_view cursor) {
+  if (it_ == nullptr || !it_->status()) it_ = engine_.IterateHeads(lower_, upper_, view_.get());
   cursor_ = cursor;
   if (cursor_.empty()) return it_->SeekToFirst();
   it_->Seek(cursor_);
@@ -38,13 +42,23 @@ Result<SnapshotChunk> SnapshotReader::NextChunk() {
   chunk.bytes.push_back(kFormat);
   chunk.bytes.push_back(0);
   PutLengthPrefixed(chunk.bytes, cursor_);
-  for (bool first = true; it_->Valid() && (first || chunk.bytes.size() < chunk_bytes_);
+  std::size_t missed = 0;  // bytes; all values of the chunk are fetched together
+  for (bool first = true; it_->Valid() && (first || chunk.bytes.size() + missed < chunk_bytes_);
        first = false) {
     PutLengthPrefixed(chunk.bytes, it_->key());
-    PutLengthPrefixed(chunk.bytes, it_->value());
+    PutVarint(chunk.bytes, it_->value().size() + it_->rest_size());
+    chunk.bytes += it_->value();
+    if (const Result<Buffer> rest = it_->ReadRest()) {
+      chunk.bytes += rest->view();
+    } else if (CacheMissed()) {
+      missed += it_->rest_size();
+    } else {
+      return std::unexpected(rest.error());
+    }
     cursor_ = it_->key();
     it_->Next();
   }
+  if (missed > 0) return CacheMiss();
   COT_TRY(it_->status());
   chunk.last = !it_->Valid();
   if (chunk.last) chunk.bytes[1] = kLast;

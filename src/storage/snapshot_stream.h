@@ -29,10 +29,13 @@ class SnapshotReader {
   /// The next chunk; after the last one, an empty last one again. Errors: kIo, kCorruptState.
   Result<SnapshotChunk> NextChunk();
   /// Goes on behind `cursor` ("": from the start): resumes, or sends again, from what a receiver
-  /// has.
+  /// has. It also recovers from a cache miss (nonblocking_read.h).
   void Seek(std::string_view cursor);
 
  private:
+  const Engine& engine_;
+  const std::string lower_;
+  const std::string upper_;
   const std::size_t chunk_bytes_;
   std::unique_ptr<ReadView> view_;
   std::unique_ptr<Iterator> it_;

@@ -71,12 +71,15 @@ class Applier {
 
   /// `command` is used up, and no append. Errors: kNewerCommand, kCorruptState, kIo.
   Result<Reply> Run(Request& command, LogIndex index, Term term);
-  Result<Reply> Run(const AppendCommand& append, Term term);
+  /// `batch` has the bytes of `append.batch`, and is kept without a copy.
+  Result<Reply> Run(const AppendCommand& append, const Buffer& batch, Term term);
   Result<Reply> Run(const ImportCommand& import, Term term);
   /// It looks at what is in the engine, so it must be the first that an Applier runs.
   static bool IsFirst(const Request& command);
 
   storage::Batch Finish();
+  /// What continues the values of that batch.
+  std::vector<storage::ValueRest> TakeRests() { return std::move(rests_); }
   /// Partitions that have more, or less, than before, by name.
   const std::set<std::string>& changed() const { return changed_; }
 
@@ -96,7 +99,7 @@ class Applier {
   Status RemoveUnusedMarks(std::uint64_t slot, const std::set<std::int64_t>& removed);
   PartitionRecord& PartitionOf(const std::string& name);
   /// Answers the offset that it has from now on.
-  std::int64_t Add(const std::string& name, PartitionRecord& partition, std::string_view bytes,
+  std::int64_t Add(const std::string& name, PartitionRecord& partition, const Buffer& batch,
                    const BatchHead& head, Term term, std::uint64_t at_ms);
 
   // import.cc
@@ -151,6 +154,7 @@ class Applier {
   // Batches of records, what is removed in one go, and who has what of a queue: nobody looks for
   // that in the engine.
   storage::Batch batch_;
+  std::vector<storage::ValueRest> rests_;
   std::map<std::string, std::optional<std::string>> rows_;  // over the engine's
   std::set<std::string> changed_;
 };

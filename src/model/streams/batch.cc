@@ -48,13 +48,15 @@ std::unexpected<Error> Bad(const char* why) { return Fail(ErrorCode::kBadBatch, 
 
 }  // namespace
 
-std::optional<BatchHead> ReadHead(std::string_view bytes) {
+std::optional<BatchHead> ReadHead(std::string_view bytes) { return ReadHeadOfPart(bytes, 0); }
+
+std::optional<BatchHead> ReadHeadOfPart(std::string_view bytes, std::size_t more) {
   if (bytes.size() < kBatchHeadBytes || bytes[kFormat] != kTheFormat) return std::nullopt;
   const auto length = Load<std::int32_t>(bytes, kLength);
   if (length < static_cast<std::int32_t>(kBatchHeadBytes - kEpoch)) return std::nullopt;
   BatchHead head;
   head.bytes = kEpoch + static_cast<std::size_t>(length);
-  if (head.bytes > bytes.size()) return std::nullopt;
+  if (head.bytes > bytes.size() + more) return std::nullopt;
   head.base = Load<std::int64_t>(bytes, kBase);
   head.epoch = Load<std::int32_t>(bytes, kEpoch);
   head.sum = Load<std::uint32_t>(bytes, kSum);

@@ -49,6 +49,8 @@ inline constexpr std::size_t kBatchHeadBytes = 61;
 
 /// The head of the batch that `bytes` begin with; nullopt: there is no whole one of this format.
 std::optional<BatchHead> ReadHead(std::string_view bytes);
+/// The same if `more` bytes follow that are not at hand.
+std::optional<BatchHead> ReadHeadOfPart(std::string_view bytes, std::size_t more);
 /// Requires: ReadHead knows it.
 bool HasRightSum(std::string_view batch);
 /// Checks what a producer has sent: one whole batch, undamaged, whose records are as many as it

@@ -48,7 +48,7 @@ Result<Reply> Applier::Run(const ImportCommand& import, Term term) {
       const BatchHead head = *ReadHead(row.value);
       if (head.base < partition.end()) continue;  // it is here already
       partition.set_end(head.base);
-      Add(name, partition, row.value, head, term, import.at_ms);
+      Add(name, partition, Buffer::Copy(row.value), head, term, import.at_ms);
     } else if (row.space == layout::kPartitions) {
       PartitionRecord extent;
       (void)extent.ParseFromArray(row.value.data(), static_cast<int>(row.value.size()));

@@ -3,6 +3,7 @@
 
 #include <algorithm>
 
+#include "base/knob.h"
 #include "model/streams/applier.h"
 #include "model/streams/layout.h"
 #include "model/streams/mutants.h"
@@ -12,6 +13,10 @@
 namespace coterie::streams {
 
 using layout::SlotKey;
+
+namespace {
+constexpr Knob kSharedBatchBytesMin("stream_shared_batch_bytes", 4096, storage::kHeadBytes);
+}  // namespace
 
 std::int64_t StableOf(const PartitionRecord& partition) {
   if (partition.open().empty() || COT_STREAMS_MUTANT(kReadOpen)) return partition.end();
@@ -43,9 +48,8 @@ PartitionRecord& Applier::PartitionOf(const std::string& name) {
   return found->second;
 }
 
-std::int64_t Applier::Add(const std::string& name, PartitionRecord& partition,
-                          std::string_view bytes, const BatchHead& head, Term term,
-                          std::uint64_t at_ms) {
+std::int64_t Applier::Add(const std::string& name, PartitionRecord& partition, const Buffer& batch,
+                          const BatchHead& head, Term term, std::uint64_t at_ms) {
   const std::uint64_t slot = partition.slot();
   const std::int64_t base = partition.end();
   partition.set_appended_ms(std::max(partition.appended_ms(), at_ms));
@@ -60,18 +64,22 @@ std::int64_t Applier::Add(const std::string& name, PartitionRecord& partition,
     partition.set_marked(partition.written());
     partition.set_marked_ms(partition.appended_ms());
   }
-  std::string batch(bytes);
-  PlaceBatch(batch, base, EpochOf(term));
   partition.set_end(base + head.last_delta + 1);
   partition.set_written(partition.written() + batch.size());
   partition.set_newest_ms(std::max(partition.newest_ms(), head.newest_ms));
-  tail_.Add(slot, base, partition.end(), batch);
-  batch_.Put(SlotKey(layout::kBatches, slot, base), std::move(batch));
+  tail_.Add(slot, base, partition.end(), EpochOf(term), batch);
+  // The log's bytes are shared, so only a copy of the head gets the offset.
+  static_assert(kBatchHeadBytes <= storage::kHeadBytes);
+  const bool shared = batch.size() >= kSharedBatchBytesMin.value();
+  std::string placed(batch.data(), shared ? storage::kHeadBytes : batch.size());
+  PlaceBatch(placed, base, EpochOf(term));
+  if (shared) rests_.push_back({batch_.changes().size(), batch.Slice(placed.size())});
+  batch_.Put(SlotKey(layout::kBatches, slot, base), std::move(placed));
   changed_.insert(name);
   return base;
 }
 
-Result<Reply> Applier::Run(const AppendCommand& append, Term term) {
+Result<Reply> Applier::Run(const AppendCommand& append, const Buffer& batch, Term term) {
   const std::string& name = append.partition;
   const std::uint64_t at_ms = append.at_ms;
   const auto head = ReadHead(append.batch);
@@ -80,7 +88,7 @@ Result<Reply> Applier::Run(const AppendCommand& append, Term term) {
   Reply reply;
   reply.set_start(partition.start());
   if (head->producer < 0) {
-    reply.set_offset(Add(name, partition, append.batch, *head, term, at_ms));
+    reply.set_offset(Add(name, partition, batch, *head, term, at_ms));
     return reply;
   }
   const std::string key = SlotKey(layout::kProducers, partition.slot(), head->producer);
@@ -91,7 +99,7 @@ Result<Reply> Applier::Run(const AppendCommand& append, Term term) {
     reply.set_offset(**repeated);
     return reply;
   }
-  const std::int64_t base = Add(name, partition, append.batch, *head, term, at_ms);
+  const std::int64_t base = Add(name, partition, batch, *head, term, at_ms);
   if (!producer) producer.emplace();
   Remember(*producer, *head, base);
   producer->set_seen_ms(at_ms);
@@ -131,8 +139,8 @@ Result<Reply> Applier::Run(const EndTransaction& end, const std::string& name, T
   aborted.set_producer(end.producer());
   aborted.set_first(open->first());
   partition.mutable_open()->erase(open);
-  const std::string marker = MakeMarker(end.producer(), static_cast<std::int16_t>(end.epoch()),
-                                        end.committed(), static_cast<std::int64_t>(at_ms));
+  const Buffer marker(MakeMarker(end.producer(), static_cast<std::int16_t>(end.epoch()),
+                                 end.committed(), static_cast<std::int64_t>(at_ms)));
   const auto head = ReadHead(marker);
   const std::int64_t at = Add(name, partition, marker, *head, term, at_ms);
   aborted.set_stable(StableOf(partition));
@@ -163,8 +171,8 @@ Result<Reply> Applier::Run(const Trim& trim, const std::string& name) {
   const std::uint64_t dropped = partition.dropped();
   std::int64_t first = to;
   if (to < partition.end() && !COT_STREAMS_MUTANT(kTrimTooMuch)) {
-    const auto batch = engine_.Iterate(SlotKey(layout::kBatches, slot, partition.first()),
-                                       SlotKey(layout::kBatches, slot, to + 1));
+    const auto batch = engine_.IterateHeads(SlotKey(layout::kBatches, slot, partition.first()),
+                                            SlotKey(layout::kBatches, slot, to + 1));
     batch->SeekToLast();
     COT_TRY(batch->status());
     if (batch->Valid()) first = layout::PlaceOf(batch->key());  // else compaction left nothing
@@ -220,15 +228,19 @@ Result<Reply> Applier::Run(const Drop& drop) {
 Result<std::optional<BatchHead>> Applier::Replace(ReplaceBatch& replace, PartitionRecord& partition,
                                                   Reply& reply) {
   std::string key = SlotKey(layout::kBatches, partition.slot(), replace.offset());
-  COT_ASSIGN(const auto there, engine_.Get(key));
-  const auto head = there ? ReadHead(*there) : std::nullopt;
+  const auto there = engine_.IterateHeads(key, key + '\0');
+  there->SeekToFirst();
+  COT_TRY(there->status());
+  const auto head =
+      there->Valid() ? ReadHeadOfPart(there->value(), there->rest_size()) : std::nullopt;
   if (!head) return std::nullopt;
   if (head->sum != replace.sum() || (!replace.batch().empty() && !ReadHead(replace.batch()))) {
     reply.add_refused(replace.offset());
     return std::nullopt;
   }
   tail_.Forget(partition.slot());  // or whoever compacts next would judge by what was there
-  const std::size_t less = there->size() - std::min(there->size(), replace.batch().size());
+  const std::size_t size = there->value().size() + there->rest_size();
+  const std::size_t less = size - std::min(size, replace.batch().size());
   partition.set_dropped(partition.dropped() + less);
   state_.removed_bytes += less;
   if (replace.batch().empty()) {
@@ -254,8 +266,8 @@ Status Applier::RemoveUnusedMarks(std::uint64_t slot, const std::set<std::int64_
   for (auto offset = removed.begin(); offset != removed.end();) {
     COT_ASSIGN(const auto span, MarkedSpanAt(engine_, slot, *offset));
     if (!span || !span->end) break;
-    const auto at = engine_.Iterate(SlotKey(layout::kBatches, slot, span->begin),
-                                    SlotKey(layout::kBatches, slot, *span->end));
+    const auto at = engine_.IterateHeads(SlotKey(layout::kBatches, slot, span->begin),
+                                         SlotKey(layout::kBatches, slot, *span->end));
     at->SeekToFirst();
     while (at->Valid() && removed.contains(layout::PlaceOf(at->key()))) at->Next();
     COT_TRY(at->status());

@@ -1,11 +1,13 @@
 // What consumers of queues are given, and what was given up.
 #include <algorithm>
+#include <tuple>
 
 #include "model/streams/compression.h"
 #include "model/streams/in_order.h"
 #include "model/streams/layout.h"
 #include "model/streams/records.h"
 #include "model/streams/store.h"
+#include "storage/nonblocking_read.h"
 
 namespace coterie::streams {
 
@@ -16,6 +18,24 @@ constexpr int kDeadInPage = 100;
 constexpr std::size_t kPlainBytesMax = 64u << 20;
 
 std::unexpected<Error> Corrupt(const char* what) { return Fail(ErrorCode::kCorruptState, what); }
+
+/// After a cache miss at `from`, has the batches of the next records fetched with it. Otherwise the
+/// request would be repeated once for each batch.
+void PrefetchGiven(const storage::Engine& engine, std::uint64_t slot, const Reply& reply,
+                   std::int64_t from) {
+  const auto at = engine.IterateHeads(layout::SlotKey(layout::kBatches, slot),
+                                      layout::SlotKey(layout::kBatches, slot + 1));
+  std::size_t bytes = 0;
+  for (const Given& given : reply.given()) {
+    if (given.offset() < from) continue;
+    at->SeekForPrev(layout::SlotKey(layout::kBatches, slot, given.offset()));
+    const auto head = at->Valid() ? ReadHeadOfPart(at->value(), at->rest_size()) : std::nullopt;
+    if (!head || bytes >= kReadBytesMax) return;
+    std::ignore = at->ReadRest();
+    bytes += head->bytes;
+    from = head->next();
+  }
+}
 }  // namespace
 
 Store::Givable Store::NextToGive(const Partition& which, const std::string& queue) const {
@@ -69,7 +89,10 @@ Result<int> Store::FillRecords(const Partition& partition, Reply& reply) const {
     const bool same = batch != nullptr && given.offset() >= there->start() &&
                       batch->Has(there->slot(), given.offset());
     if (!same) {
-      COT_ASSIGN(batch, Open(partition, given.offset()));
+      auto opened = Open(partition, given.offset());
+      if (!opened && storage::CacheMissed())
+        PrefetchGiven(*engine_, there->slot(), reply, given.offset());
+      COT_ASSIGN(batch, std::move(opened));
     }
     if (batch == nullptr) continue;
     given.set_record(batch->RecordAt(given.offset()));

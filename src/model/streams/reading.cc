@@ -6,6 +6,7 @@
 #include "model/streams/once.h"
 #include "model/streams/records.h"
 #include "model/streams/store.h"
+#include "storage/nonblocking_read.h"
 
 namespace coterie::streams {
 
@@ -15,11 +16,13 @@ namespace {
 
 std::unexpected<Error> Corrupt(const char* what) { return Fail(ErrorCode::kCorruptState, what); }
 
-/// The batch that an iterator over kBatches is at, checked.
+/// The batch that an iterator over the heads of kBatches is at, checked. If it has a rest, the
+/// engine verifies that when it is read.
 Result<BatchHead> HeadAt(const storage::Iterator& at) {
-  const auto head = ReadHead(at.value());
-  if (!head || head->bytes != at.value().size() || head->base != layout::PlaceOf(at.key()) ||
-      !HasRightSum(at.value())) {
+  const std::size_t rest = at.rest_size();
+  const auto head = ReadHeadOfPart(at.value(), rest);
+  if (!head || head->bytes != at.value().size() + rest || head->base != layout::PlaceOf(at.key()) ||
+      (rest == 0 && !HasRightSum(at.value()))) {
     return Corrupt("streams: a batch is damaged");
   }
   return *head;
@@ -51,6 +54,14 @@ Reply FirstIn(std::string_view batch, const BatchHead& head, std::int64_t time_m
 }  // namespace
 
 Result<Reply> Store::ReadFrom(const Partition& which, const Fetch& fetch) const {
+  BufferChain batches;
+  COT_ASSIGN(Reply reply, ReadFrom(which, fetch, batches));
+  if (!batches.empty()) reply.set_batches(std::move(batches).ToString());
+  return reply;
+}
+
+Result<Reply> Store::ReadFrom(const Partition& which, const Fetch& fetch,
+                              BufferChain& batches) const {
   static const PartitionRecord kNothing;
   const PartitionRecord* const found = FindPartition(which);
   const PartitionRecord& partition = found == nullptr ? kNothing : *found;
@@ -66,41 +77,48 @@ Result<Reply> Store::ReadFrom(const Partition& which, const Fetch& fetch) const 
   const std::int64_t end = fetch.committed_only() ? reply.stable() : partition.end();
   if (reply.error() != 0 || from >= end) return reply;
   const std::size_t bytes_max = std::min<std::size_t>(fetch.bytes(), kReadBytesMax);
-  std::string& out = *reply.mutable_batches();
-  if (!tail_.Read(partition.slot(), from, end, bytes_max, out)) {
-    COT_TRY(ReadBatches(partition, from, end, bytes_max, out));
+  std::int64_t next = from;
+  if (!tail_.Read(partition.slot(), from, end, bytes_max, batches, next)) {
+    COT_ASSIGN(next, ReadBatches(partition, from, end, bytes_max, batches));
   }
-  if (fetch.committed_only()) COT_TRY(AddAborted(partition, from, reply));
+  if (fetch.committed_only()) COT_TRY(AddAborted(partition, from, next, reply));
   return reply;
 }
 
-Status Store::ReadBatches(const PartitionRecord& partition, std::int64_t from, std::int64_t end,
-                          std::size_t bytes_max, std::string& out) const {
-  const auto at = engine_->Iterate(SlotKey(layout::kBatches, partition.slot(), partition.first()),
-                                   SlotKey(layout::kBatches, partition.slot(), end));
+Result<std::int64_t> Store::ReadBatches(const PartitionRecord& partition, std::int64_t from,
+                                        std::int64_t end, std::size_t bytes_max,
+                                        BufferChain& out) const {
+  const auto at =
+      engine_->IterateHeads(SlotKey(layout::kBatches, partition.slot(), partition.first()),
+                            SlotKey(layout::kBatches, partition.slot(), end));
   const std::string key = SlotKey(layout::kBatches, partition.slot(), from);
   at->SeekForPrev(key);
   if (!at->Valid()) at->Seek(key);
-  for (; at->Valid(); at->Next()) {
-    if (!out.empty() && out.size() + at->value().size() > bytes_max) break;
+  std::int64_t next = from;
+  for (std::size_t bytes = 0; at->Valid(); at->Next()) {
+    if (bytes > 0 && bytes + at->value().size() + at->rest_size() > bytes_max) break;
     COT_ASSIGN(const BatchHead head, HeadAt(*at));
-    if (head.next() > from) out += at->value();
-    if (!out.empty() && out.size() >= bytes_max) break;  // the next is not read for its size
+    if (head.next() <= from) continue;
+    // After a miss it goes on, so that all its batches are fetched together.
+    const Result<Buffer> rest = at->ReadRest();
+    if (!storage::CacheMissed()) {
+      if (!rest) return std::unexpected(rest.error());
+      out.Append(at->value());
+      out.Append(*rest);
+    }
+    next = head.next();
+    bytes += head.bytes;
+    if (bytes >= bytes_max) break;  // the next is not read for its size
   }
-  return at->status();
+  if (storage::CacheMissed()) return storage::CacheMiss();
+  COT_TRY(at->status());
+  return next;
 }
 
 // Those whose records are among what is read. None that ended later began before what was stable
 // when it ended.
-Status Store::AddAborted(const PartitionRecord& partition, std::int64_t from, Reply& reply) const {
-  const std::string_view batches = reply.batches();
-  std::int64_t end = from;
-  for (std::size_t at = 0; at < batches.size();) {
-    const auto head = ReadHead(batches.substr(at));
-    if (!head) return Corrupt("streams: a batch is damaged");
-    end = head->next();
-    at += head->bytes;
-  }
+Status Store::AddAborted(const PartitionRecord& partition, std::int64_t from, std::int64_t end,
+                         Reply& reply) const {
   const auto at = engine_->Iterate(SlotKey(layout::kAborted, partition.slot(), from),
                                    SlotKey(layout::kAborted, partition.slot() + 1));
   for (at->SeekToFirst(); at->Valid(); at->Next()) {
@@ -154,8 +172,8 @@ Result<Reply> Store::Find(const Partition& which, const FindTime& find) const {
                return one.newest_ms() < find.time_ms();
              }));
   const std::int64_t from = std::max(find.from(), mark ? mark->first : partition->first());
-  const auto at = engine_->Iterate(SlotKey(layout::kBatches, partition->slot(), from),
-                                   SlotKey(layout::kBatches, partition->slot() + 1));
+  const auto at = engine_->IterateHeads(SlotKey(layout::kBatches, partition->slot(), from),
+                                        SlotKey(layout::kBatches, partition->slot() + 1));
   std::size_t bytes = 0;
   for (at->SeekToFirst(); at->Valid(); at->Next()) {
     if (bytes >= kReadBytesMax) {
@@ -163,11 +181,13 @@ Result<Reply> Store::Find(const Partition& which, const FindTime& find) const {
       none.set_more(true);
       return none;
     }
-    bytes += at->value().size();
+    bytes += at->value().size() + at->rest_size();
     COT_ASSIGN(const BatchHead head, HeadAt(*at));
     const bool late = head.newest_ms >= find.time_ms() && head.next() > partition->start();
     if (!late || head.control()) continue;
-    Reply found = FirstIn(at->value(), head, find.time_ms(), partition->start());
+    COT_ASSIGN(const Buffer rest, at->ReadRest());
+    const std::string batch = std::string(at->value()).append(rest.view());
+    Reply found = FirstIn(batch, head, find.time_ms(), partition->start());
     if (found.offset() >= 0) return found;
   }
   COT_TRY(at->status());

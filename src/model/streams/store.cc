@@ -103,7 +103,8 @@ Result<std::vector<std::unique_ptr<model::StateMachine::Answer>>> Store::Apply(
     if (!parsed && (request.has_replace_batch() || request.has_compact_batches())) opened_.Clear();
     if (!parsed && request.has_end_transaction()) RecordEnd(request);
     std::tie(upto, upto_term) = std::pair(command.index, command.term);
-    COT_ASSIGN(Reply reply, append   ? applier.Run(*append, command.term)
+    COT_ASSIGN(Reply reply, append
+                                ? applier.Run(*append, command.Share(append->batch), command.term)
                             : import ? applier.Run(*import, command.term)
                                      : applier.Run(request, command.index, command.term));
     answers.push_back(command.answer_wanted ? std::make_unique<streams::Answer>(std::move(reply))
@@ -114,7 +115,7 @@ Result<std::vector<std::unique_ptr<model::StateMachine::Answer>>> Store::Apply(
   state_.shard.set_term(upto_term.value);
   storage::Batch batch = applier.Finish();
   batch.Put(std::string(1, layout::kMeta), state_.shard.SerializeAsString());
-  COT_TRY(engine_->Write(std::move(batch)));
+  COT_TRY(engine_->WriteShared(std::move(batch), applier.TakeRests()));
   if (changed_) {
     for (const std::string& partition : applier.changed()) changed_(partition);
   }

@@ -53,6 +53,10 @@ class Store final : public model::StateMachine {
   /// Answers a request that is no command, as things stand. Errors: kCorruptState, kIo;
   /// kUnimplemented (it is one).
   Result<Reply> Read(const Request& request) const;
+  /// Answers a fetch, with its batches in `batches` and not in the reply. Large ones are shared and
+  /// not copied. Requires: `batches` is empty. Errors: kCorruptState, kIo.
+  Result<Reply> ReadFrom(const Partition& partition, const Fetch& fetch,
+                         BufferChain& batches) const;
   static bool IsRead(const Request& request) { return request.ask_case() >= Request::kFetch; }
 
   /// When a queue may have something to give of a partition, by the date of its leader.
@@ -101,6 +105,7 @@ class Store final : public model::StateMachine {
     tail_.SetBytesMax(bytes_max);
     opened_.Clear();
   }
+  Tail& tail() { return tail_; }
   /// Called for each partition that has more than before, by layout::PartitionName.
   void OnChanged(std::function<void(const std::string& partition)> changed) {
     changed_ = std::move(changed);
@@ -112,9 +117,11 @@ class Store final : public model::StateMachine {
   // reading.cc
   Result<Reply> ReadFrom(const Partition& partition, const Fetch& fetch) const;
   Result<Reply> Find(const Partition& partition, const FindTime& find) const;
-  Status ReadBatches(const PartitionRecord& partition, std::int64_t from, std::int64_t end,
-                     std::size_t bytes_max, std::string& out) const;
-  Status AddAborted(const PartitionRecord& partition, std::int64_t from, Reply& reply) const;
+  /// Returns the offset after the last batch that it has appended to `out`.
+  Result<std::int64_t> ReadBatches(const PartitionRecord& partition, std::int64_t from,
+                                   std::int64_t end, std::size_t bytes_max, BufferChain& out) const;
+  Status AddAborted(const PartitionRecord& partition, std::int64_t from, std::int64_t end,
+                    Reply& reply) const;
   /// The last mark that `before` is true for: it is so for all before that, and for none after.
   Result<std::optional<std::pair<std::int64_t, Mark>>> LastMark(
       const PartitionRecord& partition, const std::function<bool(const Mark&)>& before) const;

@@ -16,6 +16,7 @@
 #include "node/ordered/raft_replica.h"
 #include "resilience/backoff.h"
 #include "runtime/jobs.h"
+#include "storage/nonblocking_read.h"
 #include "storage/write_stall.h"
 
 namespace coterie::node {
@@ -34,6 +35,14 @@ peer::SnapshotChunk ChunkHeaderAt(const raft::Raft& core, LogIndex index) {
   message.set_last_term(term->value);
   message.set_configuration(raft::Encode(core.ConfigurationAt(index)));
   return message;
+}
+
+runtime::Task<Result<storage::SnapshotChunk>> ReadChunk(storage::SnapshotReader* reader,
+                                                        std::string cursor) {
+  return storage::ReadWithoutBlocking([reader, cursor = std::move(cursor)] {
+    reader->Seek(cursor);
+    return reader->NextChunk();
+  });
 }
 
 /// Waits until the node's rate allows it to send `bytes`, and returns how long that took. A node
@@ -175,10 +184,9 @@ runtime::Task<Result<LogIndex>> SnapshotTransfer::StreamOnce(NodeId to, NodeId l
   bool charged = false;  // retries to an unreachable node must not use up the rate
   TransitMemory::Held held(replica_.transport_.transit_memory());
   for (resilience::Backoff backoff(resilience::kPeerRetry);;) {
+    COT_CO_ASSIGN(storage::SnapshotChunk chunk, co_await ReadChunk(&reader, cursors[sequence]));
     const bool follows = replica_.core_.leader() == leader && replica_.core_.term() == began;
     if (leads ? !replica_.leading() : !follows) co_return Fail(ErrorCode::kNotLeader);
-    reader.Seek(cursors[sequence]);
-    COT_CO_ASSIGN(storage::SnapshotChunk chunk, reader.NextChunk());
     message.set_term(replica_.core_.term().value);
     message.set_sequence(sequence);
     message.set_chunk(std::move(chunk.bytes));
@@ -246,6 +254,9 @@ runtime::Task<Result<std::string>> SnapshotTransfer::OnChunk(NodeId from, std::s
   } busy(busy_);
   if (replica_.HeedsStalls() && storage::StallOf(replica_.world_) == storage::WriteStall::kStop) {
     COT_CO_TRY(co_await storage::AwaitWritable(replica_.world_, deadline));
+    // That does not wait on a full disk, where the chunks would collect in memory.
+    if (storage::StallOf(replica_.world_) == storage::WriteStall::kStop)
+      co_return storage::WriteStalled();
   }
 
   peer::SnapshotProgress progress;

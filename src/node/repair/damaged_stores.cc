@@ -11,6 +11,7 @@
 #include "node/host/lane_view.h"
 #include "node/host/summed_text.h"
 #include "storage/durable_dir.h"
+#include "storage/segments/format.h"
 #include "storage/wal.h"
 
 namespace coterie::node {
@@ -53,6 +54,10 @@ Task<Result<std::vector<std::string>>> ReadSummedLines(runtime::Disk* disk, std:
   co_return lines;
 }
 
+bool IsStoreSubdirectory(std::string_view name) {
+  return name.starts_with("engine-") || name == storage::segments::kDirectoryName;
+}
+
 Task<Status> MoveStoreAside(runtime::Disk* disk, std::string from, std::string to) {
   COT_CO_ASSIGN(const bool exists, co_await disk->Exists(from));
   if (!exists) co_return Ok();
@@ -62,7 +67,7 @@ Task<Status> MoveStoreAside(runtime::Disk* disk, std::string from, std::string t
     if (name == "key") continue;  // the other PBFT replicas know this node by it
     const std::string source = fmt::format("{}/{}", from, name);
     const std::string target = fmt::format("{}/{}", to, name);
-    if (name.starts_with("engine-")) {  // a Disk renames only files
+    if (IsStoreSubdirectory(name)) {  // a Disk renames only files
       COT_CO_TRY(co_await MoveStoreAside(disk, source, target));
       COT_CO_TRY(co_await disk->Remove(source));
     } else {
@@ -90,7 +95,7 @@ Task<Status> CheckStoreIsMovable(runtime::Disk* disk, std::string data_dir, std:
   }
   COT_CO_ASSIGN(const auto names, co_await disk->List(dir));
   for (const std::string& name : names) {
-    if (!name.starts_with("engine-")) continue;
+    if (!IsStoreSubdirectory(name)) continue;
     COT_CO_TRY(co_await CheckStoreIsMovable(disk, data_dir, fmt::format("{}/{}", dir, name)));
   }
   co_return Ok();

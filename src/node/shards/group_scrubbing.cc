@@ -5,6 +5,7 @@
 
 #include "node/shards/raft_groups.h"
 #include "node/shards/replica_comparer.h"
+#include "storage/segments/engine.h"
 
 namespace coterie::node {
 
@@ -45,10 +46,19 @@ void RaftGroups::StartScrubbing(const storage::ScrubOptions& files,
   scope_.Spawn(
       storage::ScrubRepeatedly(&world, files, host_.wal.extent().dir,
                                std::bind_front(storage::ScrubLog, &world.disk(), &host_.wal)));
+  file_scrubbing_ = files;
+  StartScrubbingSegments();
   scope_.Spawn(comparer_->Run(replicas));
   if (control_ == nullptr) return;
   locator_.Broadcast(
       [files, replicas](const Reactor& there) { there.groups->StartScrubbing(files, replicas); });
+}
+
+void RaftGroups::StartScrubbingSegments() {
+  if (segments_ == nullptr) return;
+  scope_.Spawn(storage::ScrubRepeatedly(
+      &host_.world, file_scrubbing_, segments_->dir(),
+      std::bind_front(&storage::segments::SegmentEngine::Scrub, segments_)));
 }
 
 Task<void> RaftGroups::AwaitRebuiltReactors() {

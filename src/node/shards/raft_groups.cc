@@ -7,8 +7,10 @@
 #include "keyspace/events.h"
 #include "keyspace/streams.h"
 #include "keyspace/traits.h"
+#include "model/streams/layout.h"
 #include "node/control/apply.h"
 #include "node/host/bulk_connection.h"
+#include "node/host/memory.h"
 #include "node/host/mutants.h"
 #include "node/kind/logged_shard.h"
 #include "node/ordered/log_replay.h"
@@ -23,6 +25,7 @@
 #include "placement/confinement.h"
 #include "runtime/at_once.h"
 #include "storage/large_values.h"
+#include "storage/segments/engine.h"
 #include "storage/snapshot_stream.h"
 
 namespace coterie::node {
@@ -33,6 +36,7 @@ namespace {
 constexpr std::size_t kHandOversAtOnce = 256;
 constexpr Duration kSpaceOpenPoll = 10ms;
 constexpr std::size_t kTakenOverBytes = 256u << 10;  // in one turn
+constexpr std::size_t kPendingBatchBytesMin = 4u << 20;
 
 /// Terms of a group that began anew in epoch E lie above E << 32: so whatever is left somewhere of
 /// the one that was lost is told from it. 0: it never began anew.
@@ -195,11 +199,31 @@ runtime::Task<Result<storage::EngineSpace*>> RaftGroups::SpaceFor(bool streams) 
   while (opening_space_) co_await runtime::Sleep(host_.world.executor(), kSpaceOpenPoll);
   if (space != nullptr) co_return space.get();
   opening_space_ = true;
-  auto opened = co_await storage::EngineSpace::Open(host_.world, engines_,
-                                                    SpaceDir(host_.config.data_dir, streams));
+  auto opened = co_await OpenSpace(streams);
   opening_space_ = false;
   COT_CO_ASSIGN(space, std::move(opened));
   co_return space.get();
+}
+
+runtime::Task<Result<std::unique_ptr<storage::EngineSpace>>> RaftGroups::OpenSpace(bool streams) {
+  const std::string dir = SpaceDir(host_.config.data_dir, streams);
+  if (!streams) co_return co_await storage::EngineSpace::Open(host_.world, engines_, dir);
+  storage::segments::Options options;
+  options.separates = [this](std::string_view key) {
+    return storage::EngineSpace::WithoutRegion(key).starts_with(streams::layout::kBatches) &&
+           HasFeature(control_state_.map()->active_version, Feature::kSegmentFiles);
+  };
+  // Pending batches take the place of the memtables that they bypass.
+  const MemoryShares shares =
+      SharesOfMemory(host_.config.memory, std::max(host_.config.reactors, 1u));
+  options.pending_bytes_max = std::max(2 * shares.memtable, kPendingBatchBytesMin);
+  COT_CO_ASSIGN(auto engine, co_await storage::segments::SegmentEngine::Open(&host_.world, engines_,
+                                                                             dir, options));
+  auto* const segments = engine.get();
+  COT_CO_ASSIGN(auto space, storage::EngineSpace::Over(host_.world, std::move(engine)));
+  segments_ = segments;
+  StartScrubbingSegments();
+  co_return std::move(space);
 }
 
 runtime::Task<Status> RaftGroups::OpenKv(ShardId shard, GroupStart start) {

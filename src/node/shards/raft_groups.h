@@ -27,6 +27,10 @@
 #include "placement/reactor_moves.h"
 #include "storage/engine_space.h"
 
+namespace coterie::storage::segments {
+class SegmentEngine;
+}
+
 namespace coterie::node {
 
 class GroupMonitor;
@@ -213,6 +217,9 @@ class RaftGroups final : public Kind {
   runtime::Task<Status> TakeOver(ShardId shard);
   /// The engine for streams or for all other groups, which is opened when it is first needed.
   runtime::Task<Result<storage::EngineSpace*>> SpaceFor(bool streams);
+  runtime::Task<Result<std::unique_ptr<storage::EngineSpace>>> OpenSpace(bool streams);
+  /// Has no effect until both the engine of streams and the options of scrubbing exist.
+  void StartScrubbingSegments();
   runtime::Task<Status> RemoveLeftovers();
   runtime::Task<Status> RemoveStates(std::vector<ShardId> shards);
   runtime::Task<void> Retire(ShardId shard);
@@ -238,9 +245,11 @@ class RaftGroups final : public Kind {
   bool publishing_ = false;
   Instant control_heard_at_ = host_.world.Now();
   std::string node_dir_ = host_.config.data_dir;
-  LogArchive archive_;                                   // outlives the groups
-  std::unique_ptr<storage::EngineSpace> space_;          // null: none has needed it yet
-  std::unique_ptr<storage::EngineSpace> streams_space_;  // null: no streams have been here
+  LogArchive archive_;                                    // outlives the groups
+  std::unique_ptr<storage::EngineSpace> space_;           // null: none has needed it yet
+  std::unique_ptr<storage::EngineSpace> streams_space_;   // null: no streams have been here
+  storage::segments::SegmentEngine* segments_ = nullptr;  // that of streams_space_
+  storage::ScrubOptions file_scrubbing_;
   bool opening_space_ = false;
   const std::unique_ptr<ReplicaComparer> comparer_;  // outlives the groups' calls
   std::unique_ptr<RaftGroup> control_;               // null on reactors other than the first

@@ -28,6 +28,7 @@ class RealDisk final : public Disk {
   Task<Result<DiskSpace>> Space(std::string path) override;
   Task<Result<std::uint32_t>> WriteUnit(std::string path) override;
   Task<Result<std::unique_ptr<File>>> Lock(std::string path) override;
+  FileOpener BlockingOpener() override;
 
  private:
   Reactor& reactor_;

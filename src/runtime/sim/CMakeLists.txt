@@ -1,6 +1,6 @@
 coterie_library(coterie_runtime_sim
   SOURCES trace.cc scheduler.cc fabric.cc connection.cc sim_sockets.cc sim_inode.cc disk_image.cc
-          sim_disk.cc sim_world.cc simulation.cc
+          sim_disk.cc sim_file_reader.cc sim_world.cc simulation.cc
   DEPS coterie_runtime)
 coterie_test(runtime_sim_test SOURCES simulation_test.cc faults_test.cc disk_faults_test.cc sim_bed.cc ../slow_operations_test.cc
           ../jobs_test.cc ../lane_test.cc ../memory_budget_test.cc ../world_conformance_test.cc DEPS coterie_runtime_sim)

@@ -24,6 +24,7 @@ class SimDisk final : public Disk {
   Task<Result<DiskSpace>> Space(std::string path) override;
   Task<Result<std::uint32_t>> WriteUnit(std::string path) override;
   Task<Result<std::unique_ptr<File>>> Lock(std::string path) override;
+  FileOpener BlockingOpener() override;
 
   std::int64_t open_files() const { return open_files_; }
 

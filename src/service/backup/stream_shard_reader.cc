@@ -4,6 +4,7 @@
 
 #include "model/streams/layout.h"
 #include "node/kind/stream_replica.h"
+#include "storage/nonblocking_read.h"
 
 namespace coterie::node::backup {
 namespace {
@@ -72,16 +73,25 @@ runtime::Task<Result<StreamShardReader::Rows>> StreamShardReader::ReadSome(
     if (from && from->incarnation == incarnation) reader_->SkipTo(from->offset);
   }
   Rows read;
+  std::unique_ptr<streams::ContentsReader> advanced;
   const auto visit = [&](streams::ContentRow row) {
     std::string extent;
     if (from && row.space == streams::layout::kPartitions) {
-      extent = ResumableExtent(row.value, incarnation, reader_->omitted());
+      extent = ResumableExtent(row.value, incarnation, advanced->omitted());
       row.value = extent;
     }
     Append(row, read.rows.emplace_back(row.space, std::string()).bytes);
   };
-  COT_CO_ASSIGN(read.more, reader_->ReadSome(visit));
-  if (!read.more) reader_.reset();
+  // Each attempt advances a copy, so that it can be repeated after a cache miss.
+  const streams::ContentsReader before = *reader_;
+  const auto attempt = [&]() -> Result<bool> {
+    COT_TRY(CheckSameReplica());
+    read.rows.clear();
+    advanced = std::make_unique<streams::ContentsReader>(before);
+    return advanced->ReadSome(visit);
+  };
+  COT_CO_ASSIGN(read.more, co_await storage::ReadWithoutBlocking(attempt));
+  reader_ = read.more ? std::move(advanced) : nullptr;
   co_return read;
 }
 

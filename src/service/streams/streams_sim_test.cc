@@ -8,6 +8,7 @@
 #include <map>
 #include <set>
 
+#include "base/knob.h"
 #include "model/streams/batch.h"
 #include "model/streams/records.h"
 #include "node/testing/lost_log.h"
@@ -274,6 +275,17 @@ class StreamsSim : public ::testing::TestWithParam<std::uint64_t> {
  protected:
   static constexpr NodeId kCommitter{1};
 
+  // With tiny knobs, these small batches go to segment files.
+  void SetUp() override { knob_seed = GetParam() % 2 == 0 ? GetParam() : 0; }
+  void TearDown() override { knob_seed = 0; }
+
+  std::uint64_t SumOverNodes(Metric metric) {
+    std::uint64_t sum = 0;
+    for (std::uint64_t id = 1; id <= kNodes; ++id) {
+      sum += cluster_.node(NodeId(id))->world().metrics().counter(metric).value();
+    }
+    return sum;
+  }
   void StartClients(NodeId id) {
     cluster_.On(id,
                 [seen = seen_, id](Node& node) { return RunOn(&node, seen, id == kCommitter); });
@@ -398,6 +410,7 @@ TEST_P(StreamsSim, NothingIsLostOrThereTwice) {
   EXPECT_GT(seen_->committed.size(), 0u);
   EXPECT_GT(seen_->done.size(), 100u);
   EXPECT_GT(seen_->in_order, 100);
+  EXPECT_EQ(SumOverNodes(Metric::kSegmentRead) > 0, knob_seed != 0);
 }
 
 INSTANTIATE_TEST_SUITE_P(Seeds, StreamsSim, ::testing::Range<std::uint64_t>(1, 5));
