@@ -166,6 +166,7 @@ COT_METRIC(kViewBehind, kGauge, "coterie_view_behind_seconds", "view", "Age of t
 COT_METRIC(kViewChanges, kCounter, "coterie_view_changes_total", "view", "Changes that this node has applied to the view.")
 COT_METRIC(kSqlAnalyses, kCounter, "coterie_sql_analyses_total", "trigger", "SQL tables whose statistics this node has collected: manual for ANALYZE, or automatic.")
 COT_METRIC(kSqlReplans, kCounter, "coterie_sql_replans_total", "", "SQL statements that were planned again because statistics, settings or parameter values did not suit their cached plans.")
+COT_METRIC(kKafkaPartitionReads, kCounter, "coterie_kafka_partition_reads_total", "", "Times that a Kafka fetch read a partition at its replica. Partitions that are known to be unchanged are not read.")
 COT_METRIC(kConsumerLag, kGauge, "coterie_consumer_lag_records", "group,stream", "Records after a consumer group's committed offsets, summed over the partitions for which it has committed one. The group's coordinator reports it.")
 COT_METRIC(kQueueMessages, kGauge, "coterie_queue_messages", "stream,queue,state", "Messages of a queue that are waiting, in_flight, delayed or dead. The leader of the stream's first partition reports it.")
 COT_METRIC(kBackupTime, kGauge, "coterie_backup_last_success_timestamp_seconds", "keyspace", "When the newest complete backup of the keyspace began. Absent until a backup completes after this node's start.")

@@ -9,8 +9,8 @@ namespace coterie::runtime {
 
 std::string_view NameOf(MemoryConsumer consumer) {
   constexpr std::array<std::string_view, kMemoryConsumers> kNames = {
-      "etcd",  "redis", "sql",   "cql",        "kafka",    "queues",     "events",
-      "files", "mesh",  "admin", "background", "catalogs", "replication"};
+      "etcd",  "redis", "sql",   "cql",        "kafka",    "queues",      "events",
+      "files", "mesh",  "admin", "background", "catalogs", "replication", "stream_tails"};
   return kNames[static_cast<std::size_t>(consumer)];
 }
 

@@ -26,8 +26,9 @@ enum class MemoryConsumer : std::uint8_t {
   kBackground,   ///< jobs
   kCatalogs,     ///< schemas, and caches of statements and scripts
   kReplication,  ///< messages between nodes
+  kStreamTails,  ///< the newest batches of the partitions that the node leads
 };
-inline constexpr std::size_t kMemoryConsumers = 13;
+inline constexpr std::size_t kMemoryConsumers = 14;
 std::string_view NameOf(MemoryConsumer consumer);
 
 /// A node's budget for requests, which its reactors share without a lock. It only counts and

@@ -22,7 +22,7 @@ SECONDS = int(os.environ.get("GREEDY_SECONDS", "15" if FULL else "6"))
 SMALL_ROUNDS = 3
 MODULES = {name: module for name, module in modules().items() if module.GREEDY}
 # These hold memory without any client.
-RESIDENT = ("admin", "background", "catalogs", "replication")
+RESIDENT = ("admin", "background", "catalogs", "replication", "stream_tails")
 
 # The short run shares its machine with other tests, so only a request that is starved may reach its timeout.
 SETTINGS = {"COTERIE_MEMORY": "256MiB"} | ({} if FULL else {"COTERIE_REQUEST_TIMEOUT": "60s"})

@@ -155,8 +155,8 @@ auto HandleWithQuota(Call* call, Request request, std::size_t bytes, Duration* t
 }
 
 template <class Request>
-Task<std::optional<Pieces>> Run(Call* call, Api api, std::int32_t correlation,
-                                std::string_view body) {
+Task<std::optional<BufferChain>> Run(Call* call, Api api, std::int32_t correlation,
+                                     std::string_view body) {
   constexpr bool kAsksForVersions = std::same_as<Request, ApiVersionsRequest>;
   const bool flexible = call->version >= Request::kFlexibleSince;
   Reader in(body);
@@ -207,7 +207,7 @@ Task<std::optional<Pieces>> Run(Call* call, Api api, std::int32_t correlation,
     response = co_await Handle(call, std::move(again));
   }
   if (call->overflows) co_return std::nullopt;
-  if (call->silent) co_return Pieces();
+  if (call->silent) co_return BufferChain();
   if constexpr (requires { response.throttle_time_ms; })
     response.throttle_time_ms = static_cast<std::int32_t>(throttled / 1ms);
   Writer out;
@@ -222,7 +222,7 @@ Task<std::optional<Pieces>> Run(Call* call, Api api, std::int32_t correlation,
 
 /// Whoever asks for the versions that are served in a version that is not learns them in the oldest
 /// one.
-Pieces UnknownVersion(const Call& call, std::int32_t correlation) {
+BufferChain UnknownVersion(const Call& call, std::int32_t correlation) {
   const ApiInfo& api = *FindApi(std::int16_t(Api::kApiVersions));
   ApiVersionsResponse response{.error_code = call.Tell(KafkaError::kUnsupportedVersion)};
   response.api_keys.push_back({api.key, api.oldest, api.newest});
@@ -232,13 +232,13 @@ Pieces UnknownVersion(const Call& call, std::int32_t correlation) {
   return std::move(out).Finish();
 }
 
-Task<std::optional<Pieces>> Close() { co_return std::nullopt; }
-Task<std::optional<Pieces>> Say(Pieces pieces) { co_return pieces; }
+Task<std::optional<BufferChain>> Close() { co_return std::nullopt; }
+Task<std::optional<BufferChain>> Say(BufferChain bytes) { co_return bytes; }
 
 }  // namespace
 
-Task<std::optional<Pieces>> Answer(Call* call, std::int16_t key, std::int32_t correlation,
-                                   std::string_view body) {
+Task<std::optional<BufferChain>> Answer(Call* call, std::int16_t key, std::int32_t correlation,
+                                        std::string_view body) {
   const ApiInfo* const api = FindApi(key);
   if (api == nullptr || (call->IsStranger() && !IsForStrangers(Api(key)))) return Close();
   // Clients take a refusal for good; of a closed connection they ask another node.

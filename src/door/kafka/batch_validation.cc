@@ -12,10 +12,9 @@ namespace coterie::door::kafka {
 namespace {
 
 constexpr std::size_t kRecordErrorsMax = 100;
-constexpr std::int64_t kNoTimestamp = -1;
 
 bool IsTimestampAllowed(std::int64_t time_ms, const streams::Limits& limits, std::int64_t now_ms) {
-  if (limits.stamps || time_ms == kNoTimestamp) return true;
+  if (limits.stamps || time_ms == streams::kNoTimestamp) return true;
   const std::int64_t bound_ms =
       time_ms < now_ms ? limits.timestamp_before_max_ms : limits.timestamp_after_max_ms;
   const std::uint64_t distance_ms = static_cast<std::uint64_t>(std::max(time_ms, now_ms)) -
@@ -23,22 +22,18 @@ bool IsTimestampAllowed(std::int64_t time_ms, const streams::Limits& limits, std
   return bound_ms == INT64_MAX || distance_ms <= static_cast<std::uint64_t>(bound_ms);
 }
 
-struct RecordScan {
-  bool whole = false;  ///< the records are those that the head announces
-  std::int64_t newest_ms = kNoTimestamp;
-  BatchVerdict verdict{};
-};
-
-RecordScan ScanRecords(std::string_view plain, const streams::BatchHead& head,
-                       const streams::Limits& limits, std::int64_t now_ms) {
-  RecordScan scan;
-  BatchVerdict& verdict = scan.verdict;
+BatchVerdict JudgeRecords(std::string_view plain, const streams::BatchHead& head,
+                          const streams::RecordSummary& summary, const streams::Limits& limits,
+                          std::int64_t now_ms) {
+  BatchVerdict verdict;
+  // The allowed times are an interval, so the records are read again only to name those at fault.
+  const bool timely =
+      IsTimestampAllowed(std::min(summary.oldest_ms, summary.newest_ms), limits, now_ms) &&
+      IsTimestampAllowed(summary.newest_ms, limits, now_ms);
+  if (timely && !(limits.compacts && summary.lacks_key)) return verdict;
   streams::RecordReader records(plain);
-  std::int32_t seen = 0;
   while (const auto record = records.Next()) {
-    if (record->offset_delta != seen++) return scan;
     const std::int64_t time_ms = head.TimeAt(record->time_delta);
-    scan.newest_ms = std::max(scan.newest_ms, time_ms);
     const bool lacks_key = limits.compacts && !record->key;
     if (!lacks_key && IsTimestampAllowed(time_ms, limits, now_ms)) continue;
     if (verdict.records.size() < kRecordErrorsMax) verdict.records.push_back(record->offset_delta);
@@ -52,8 +47,7 @@ RecordScan ScanRecords(std::string_view plain, const streams::BatchHead& head,
       verdict.message = "A compacted topic accepts no record without a key.";
     }
   }
-  scan.whole = records.whole() && seen == head.records;
-  return scan;
+  return verdict;
 }
 
 std::string_view FindTraceParent(std::string_view plain) {
@@ -73,7 +67,7 @@ std::string_view FindTraceParent(std::string_view plain) {
 
 }  // namespace
 
-BatchVerdict ValidateBatch(std::string& batch, const streams::Limits& limits, std::int64_t now_ms,
+BatchVerdict ValidateBatch(Buffer& batch, const streams::Limits& limits, std::int64_t now_ms,
                            std::size_t inflated_bytes_max, std::string* traceparent) {
   const streams::BatchHead head = *streams::ReadHead(batch);
   // The log verifies the checksum. Here that is needed only before a refusal or a rewrite.
@@ -91,24 +85,27 @@ BatchVerdict ValidateBatch(std::string& batch, const streams::Limits& limits, st
     }
     inflated = std::move(*plain);
   }
-  if (traceparent != nullptr) *traceparent = FindTraceParent(head.compressed() ? inflated : batch);
-  RecordScan scan = ScanRecords(head.compressed() ? inflated : batch, head, limits, now_ms);
-  if (!scan.whole && !head.compressed()) return {};
-  if (!scan.whole) {
+  const std::string_view plain = head.compressed() ? std::string_view(inflated) : batch.view();
+  if (traceparent != nullptr) *traceparent = FindTraceParent(plain);
+  const auto summary = streams::SummarizeRecords(plain);
+  if (!summary && !head.compressed()) return {};
+  if (!summary) {
     return unless_corrupt(
         {KafkaError::kInvalidRecord, "The compressed records do not match the batch's header."});
   }
   const bool recompresses = limits.codec && *limits.codec != head.codec();
   // Some clients, such as Sarama, leave the newest timestamp to the broker.
-  const bool retimes = !head.stamped() && scan.newest_ms != head.newest_ms;
-  if (scan.verdict.error == KafkaError::kNone && !recompresses && !retimes) return {};
-  BatchVerdict verdict = unless_corrupt(std::move(scan.verdict));
+  const bool retimes = !head.stamped() && summary->newest_ms != head.newest_ms;
+  BatchVerdict verdict = JudgeRecords(plain, head, *summary, limits, now_ms);
+  if (verdict.error == KafkaError::kNone && !recompresses && !retimes) return verdict;
+  verdict = unless_corrupt(std::move(verdict));
   if (verdict.error != KafkaError::kNone) return verdict;
-  if (recompresses) {
-    if (head.compressed()) batch = std::move(inflated);
-    batch = streams::CompressedBy(*limits.codec, limits.compression_level, std::move(batch));
-  }
-  if (retimes) streams::SetNewestTime(batch, scan.newest_ms);
+  std::string changed =
+      recompresses && head.compressed() ? std::move(inflated) : std::string(batch.view());
+  if (recompresses)
+    changed = streams::CompressedBy(*limits.codec, limits.compression_level, std::move(changed));
+  if (retimes) streams::SetNewestTime(changed, summary->newest_ms);
+  batch = Buffer(std::move(changed));
   return verdict;
 }
 

@@ -6,6 +6,7 @@
 #include <string_view>
 #include <vector>
 
+#include "base/buffer.h"
 #include "door/kafka/protocol/errors.h"
 #include "model/streams/settings.h"
 
@@ -23,7 +24,7 @@ struct BatchVerdict {
 /// uncompressed batch whose records are damaged is left for the log to refuse. May run on any
 /// thread. Requires: `batch` is exactly one batch that streams::ReadHead knows. Unless it is null,
 /// `traceparent` gets the first sampled `traceparent` header of a record, or else the first one.
-BatchVerdict ValidateBatch(std::string& batch, const streams::Limits& limits, std::int64_t now_ms,
+BatchVerdict ValidateBatch(Buffer& batch, const streams::Limits& limits, std::int64_t now_ms,
                            std::size_t inflated_bytes_max, std::string* traceparent = nullptr);
 
 }  // namespace coterie::door::kafka

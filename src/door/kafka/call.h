@@ -9,6 +9,7 @@
 #include <vector>
 
 #include "access/grant.h"
+#include "base/buffer.h"
 #include "door/kafka/acl.h"
 #include "door/kafka/client.h"
 #include "door/kafka/door_state.h"
@@ -32,6 +33,7 @@ struct Call {
   int version = 0;
   std::string_view client_id{};
   std::uint64_t place = 0;  ///< of a Produce, in client.produces
+  Buffer bytes{};           ///< of the request, unless it was forwarded
 
   bool silent = false;     ///< no answer is wanted
   bool closes = false;     ///< the connection ends after the answer
@@ -113,16 +115,13 @@ class Waiting {
   Call& call_;
 };
 
-/// What goes back: a message in pieces; none: nothing does.
-using Pieces = std::vector<std::string>;
-
 /// Answers the request whose fields follow `key`, call->version and `correlation`. nullopt: it
 /// cannot be read, or is not served: as Kafka, the door closes the connection. `*call` and what
-/// `body` shows outlive the answer.
-runtime::Task<std::optional<Pieces>> Answer(Call* call, std::int16_t key, std::int32_t correlation,
-                                            std::string_view body);
+/// `body` shows outlive the answer. An empty answer is not sent.
+runtime::Task<std::optional<BufferChain>> Answer(Call* call, std::int16_t key,
+                                                 std::int32_t correlation, std::string_view body);
 /// The same for what comes after a log-in was begun the old way: its bare words.
-runtime::Task<std::optional<Pieces>> AnswerBare(Call* call, std::string_view words);
+runtime::Task<std::optional<BufferChain>> AnswerBare(Call* call, std::string_view words);
 
 // A handler for each row of protocol/apis.inc. What a request's texts show outlives the answer.
 #define COT_KAFKA_API(name, key, oldest, newest) \

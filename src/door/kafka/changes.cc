@@ -165,12 +165,12 @@ Task<Result<node::StreamInfo>> ChangeTopics::Create(node::StreamInfo wanted, std
   co_return made;
 }
 
-Task<Result<ChangeTopics::Appended>> ChangeTopics::Append(StreamPartition partition,
-                                                          std::string batch, Instant deadline) {
+Task<Result<ChangeTopics::Appended>> ChangeTopics::AppendShared(StreamPartition partition,
+                                                                Buffer batch, Instant deadline) {
   if (!KeyspaceOfChanges(partition.stream).empty()) {
     return []() -> Task<Result<Appended>> { co_return ReadOnly(); }();
   }
-  return streams_.Append(std::move(partition), std::move(batch), deadline);
+  return streams_.AppendShared(std::move(partition), std::move(batch), deadline);
 }
 
 Task<Result<ChangeTopics::Extent>> ChangeTopics::ExtentOf(StreamPartition partition,
@@ -231,9 +231,10 @@ Status ChangeTopics::CutWhereOffsetsEnd(const node::View& view, std::int64_t fro
   return Ok();
 }
 
-Task<Result<ChangeTopics::Read>> ChangeTopics::FetchChanges(const Call* call,
-                                                            StreamPartition partition,
-                                                            std::int64_t from, std::size_t bytes) {
+Task<Result<ChangeTopics::SharedRead>> ChangeTopics::FetchChanges(const Call* call,
+                                                                  StreamPartition partition,
+                                                                  std::int64_t from,
+                                                                  std::size_t bytes) {
   const node::View view = Followed(partition.stream);
   if (view.keyspace == nullptr || partition.number != 0) co_return Fail(ErrorCode::kNoStream);
   const std::string& keyspace = view.keyspace->promise.name;
@@ -266,7 +267,9 @@ Task<Result<ChangeTopics::Read>> ChangeTopics::FetchChanges(const Call* call,
   for (const feed::Change& change : page->changes()) batches.Add(keyspace, change);
   if (page->changes().empty() && next - from > (must_advance ? 0 : OffsetAt(kStillMs)))
     batches.MoveTo(next);
-  Read read{.batches = batches.Take(), .extent = {.start = 0, .epoch = Term(1)}, .aborted = {}};
+  SharedRead read{.batches = BufferChain(batches.Take()),
+                  .extent = {.start = 0, .epoch = Term(1)},
+                  .aborted = {}};
   read.extent.end = read.extent.stable = std::max(from, batches.next());
   co_return read;
 }

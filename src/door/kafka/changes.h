@@ -33,8 +33,8 @@ class ChangeTopics final : public node::Streams {
       : world_(world), streams_(streams), feeds_(feeds), files_(files), directory_(directory) {}
 
   /// Fetch for a topic of changes, whose records depend on what the client may see.
-  runtime::Task<Result<Read>> FetchChanges(const Call* call, node::StreamPartition partition,
-                                           std::int64_t from, std::size_t bytes);
+  runtime::Task<Result<SharedRead>> FetchChanges(const Call* call, node::StreamPartition partition,
+                                                 std::int64_t from, std::size_t bytes);
 
   // node::Streams, where it matters
   node::PartitionAdmin* partition_admin() override { return streams_.partition_admin(); }
@@ -42,8 +42,8 @@ class ChangeTopics final : public node::Streams {
                                                  Instant deadline) override;
   const node::StreamInfo* Find(std::string_view name) const override;
   node::StreamPlace PlaceOf(const node::StreamPartition& partition) const override;
-  runtime::Task<Result<Appended>> Append(node::StreamPartition partition, std::string batch,
-                                         Instant deadline) override;
+  runtime::Task<Result<Appended>> AppendShared(node::StreamPartition partition, Buffer batch,
+                                               Instant deadline) override;
   runtime::Task<Result<Extent>> ExtentOf(node::StreamPartition partition,
                                          Instant deadline) override;
   runtime::Task<void> AwaitMore(std::vector<std::pair<node::StreamPartition, std::int64_t>> from,
@@ -52,10 +52,10 @@ class ChangeTopics final : public node::Streams {
                                         Instant deadline) override;
 
   // The rest is about streams alone: of a keyspace's changes there is none to be found.
-  runtime::Task<Result<Read>> Fetch(node::StreamPartition partition, std::int64_t from,
-                                    std::size_t bytes, bool committed_only,
-                                    Instant deadline) override {
-    return streams_.Fetch(std::move(partition), from, bytes, committed_only, deadline);
+  runtime::Task<Result<SharedRead>> FetchShared(node::StreamPartition partition, std::int64_t from,
+                                                std::size_t bytes, bool committed_only,
+                                                Instant deadline) override {
+    return streams_.FetchShared(std::move(partition), from, bytes, committed_only, deadline);
   }
   runtime::Task<Status> Remove(std::string name, Instant deadline) override {
     return streams_.Remove(std::move(name), deadline);

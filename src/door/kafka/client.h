@@ -2,12 +2,14 @@
 
 #include <cstdint>
 #include <map>
+#include <memory>
 #include <optional>
 #include <string>
 #include <utility>
 
 #include "door/kafka/refused_batches.h"
 #include "door/kafka/share_session.h"
+#include "door/kafka/watched_extents.h"
 #include "node/access/access_control.h"
 #include "runtime/sync.h"
 #include "security/scram.h"
@@ -56,7 +58,9 @@ struct Client {
   bool encrypted = false;                    ///< by TLS
   std::optional<node::Identity> identity{};  ///< as whom it has logged in
   node::UserConnection connection{};
-  std::int32_t fetch_session = 0;  ///< the ID of the last one that it opened
+  std::int32_t fetch_session = 0;           ///< the ID of the last one that it opened
+  std::size_t unused_sessions = 0;          ///< how many in a row it has opened and never used
+  std::unique_ptr<WatchedExtents> extents;  ///< while it fetches many partitions without a session
   LibrdkafkaVersion librdkafka{};
   Instant muted_until = Instant::min();  ///< by a quota
   Line produces;

@@ -43,7 +43,7 @@ std::string SnappyBlocks(const std::string& bytes) {
   for (std::size_t at = 0; at < bytes.size(); at += 1000) {
     Writer block;
     block.Bytes(Snappy(bytes.substr(at, 1000)));
-    for (const std::string& piece : std::move(block).Finish()) out += piece.substr(4);
+    out += std::move(block).Finish().ToString().substr(4);
   }
   return out;
 }
@@ -87,10 +87,10 @@ class Compressed : public DoorTest, public testing::WithParamInterface<Case> {
     // Its length and its sum are those of what it has now.
     Writer head;
     head.Put(static_cast<std::int32_t>(batch.size() - 12));
-    batch.replace(8, 4, std::move(head).Finish().front().substr(4));
+    batch.replace(8, 4, std::move(head).Finish().ToString().substr(4));
     Writer sum;
     sum.Put(Crc32c(std::string_view(batch).substr(21)));
-    return batch.replace(17, 4, std::move(sum).Finish().front().substr(4));
+    return batch.replace(17, 4, std::move(sum).Finish().ToString().substr(4));
   }
   std::string Send(const std::string& batch) {
     return ErrorOf(client_->Ask(7, Produce("t", batch)));
@@ -104,7 +104,7 @@ TEST_P(Compressed, IsStoredAsItCame) {
     const std::string batch = Make(100, bytes);
     EXPECT_EQ(Send(batch), "NONE");
     const auto fetched = client_->Ask(11, Fetch("t", 0));
-    EXPECT_TRUE(fetched->responses[0].partitions[0].records.ends_with(batch.substr(16)));
+    EXPECT_TRUE(fetched->responses[0].partitions[0].records.ToString().ends_with(batch.substr(16)));
   }
 }
 

@@ -17,8 +17,8 @@ constexpr std::size_t kInputBytes = 4u << 10;
 constexpr std::size_t kLengthBytes = 4;
 constexpr std::size_t kKeyBytes = 2;
 constexpr std::size_t kHeadBytes = 8;  // key, version, correlation
-/// A produced batch is also in a command, a log entry and the engine's write batch.
-constexpr std::size_t kProduceCopies = 4;
+/// A produced batch is also in a log entry and, if it is small, in the engine's write batch.
+constexpr std::size_t kProduceCopies = 3;
 /// Other requests are mostly arrays, whose parsed elements and responses are larger than their
 /// bytes.
 constexpr std::size_t kRequestCopies = 8;
@@ -26,19 +26,20 @@ constexpr std::size_t kRequestCopies = 8;
 constexpr Duration kAdmissionTimeout = 30s;
 constexpr std::size_t kBareBytesMax = 64u << 10;
 constexpr std::size_t kMiB = 1u << 20;
+/// A larger response is written in steps, each with its own timeout.
+constexpr std::size_t kSendStepBytes = 4 * kMiB;
 }  // namespace
 
 struct Connection::Request {
   explicit Request(Connection& connection) : call{connection.door_, connection.client_} {}
 
-  std::string bytes;
   std::int16_t key = 0;
   std::int32_t correlation = 0;
   bool bare = false;
   Call call;
   Instant arrived{};
   runtime::Waits waits;
-  std::optional<Pieces> answer{};
+  std::optional<BufferChain> answer{};
   bool answered = false;
 };
 
@@ -114,7 +115,7 @@ void Connection::AwaitNext() {
   door_.world.executor().Arm(idle_, door_.world.Now() + door_.options.limits.idle_max);
 }
 
-Task<bool> Connection::Buffer(std::size_t bytes) {
+Task<bool> Connection::Fill(std::size_t bytes) {
   while (end_ - begin_ < bytes) {
     if (begin_ > 0) {
       std::memmove(input_.data(), input_.data() + begin_, end_ - begin_);
@@ -131,13 +132,13 @@ Task<std::unique_ptr<Connection::Request>> Connection::ReadRequest() {
   const KafkaDoorLimits& limits = door_.options.limits;
   auto request = std::make_unique<Request>(*this);
   AwaitNext();
-  const bool begun = co_await Buffer(kLengthBytes);
+  const bool begun = co_await Fill(kLengthBytes);
   if (!begun) co_return nullptr;
   door_.world.executor().Disarm(idle_);
   door_.world.executor().Arm(reading_, door_.world.Now() + limits.request_patience);
   request->bare = client_.sasl.bare;
   if (!request->bare) {
-    const bool keyed = co_await Buffer(kLengthBytes + kKeyBytes);
+    const bool keyed = co_await Fill(kLengthBytes + kKeyBytes);
     if (!keyed) co_return nullptr;
   }
   std::int32_t length = 0;
@@ -159,19 +160,18 @@ Task<std::unique_ptr<Connection::Request>> Connection::ReadRequest() {
     if (!admitted) co_return nullptr;
     door_.world.executor().Arm(reading_, door_.world.Now() + limits.request_patience);
   }
-  std::string& bytes = request->bytes;
   // Not touched before it is read into: nobody takes memory by a length alone.
-  bytes.resize_and_overwrite(size, [](char*, std::size_t n) { return n; });
-  std::size_t got = std::min(size, end_ - begin_);
-  std::memcpy(bytes.data(), input_.data() + begin_, got);
-  begin_ += got;
+  MutableBuffer bytes(size);
+  bytes.Append({input_.data() + begin_, std::min(size, end_ - begin_)});
+  begin_ += bytes.size();
   std::optional<runtime::ClientWait> stalled;
-  if (got < size) stalled.emplace(request->call.account, size, [this] { End(); });
-  while (got < size) {
-    const auto more = co_await stream_->Read(std::span(bytes).subspan(got));
+  if (bytes.size() < size) stalled.emplace(request->call.account, size, [this] { End(); });
+  while (bytes.size() < size) {
+    const auto more = co_await stream_->Read(bytes.spare().first(size - bytes.size()));
     if (!more || *more == 0) co_return nullptr;
-    got += *more;
+    bytes.Commit(*more);
   }
+  request->call.bytes = bytes.Freeze();
   door_.world.executor().Disarm(reading_);
   if (!request->bare && !ReadHead(*request)) co_return nullptr;
   request->arrived = door_.world.Now();
@@ -179,7 +179,7 @@ Task<std::unique_ptr<Connection::Request>> Connection::ReadRequest() {
 }
 
 bool Connection::ReadHead(Request& request) const {
-  Reader head(request.bytes);
+  Reader head(request.call.bytes.view());
   std::int16_t version = 0;
   head.Take(request.key);
   head.Take(version);
@@ -200,8 +200,8 @@ Task<void> Connection::Serve(Request* request) {
     if (const ApiInfo* const api = FindApi(request->key)) span.SetOperation(api->name);
   }
   if (request->call.CountConnection()) {
-    const std::string_view bytes = request->bytes;
-    Task<std::optional<Pieces>> answer =
+    const std::string_view bytes = request->call.bytes;
+    Task<std::optional<BufferChain>> answer =
         request->bare
             ? AnswerBare(&request->call, bytes)
             : Answer(&request->call, request->key, request->correlation, bytes.substr(kHeadBytes));
@@ -220,27 +220,39 @@ Task<void> Connection::WriteAnswers() {
   while (!requests_.empty() && requests_.front()->answered) {
     Request& request = *requests_.front();
     if (!request.answer) co_return End();
-    std::size_t bytes = 0;
-    for (const std::string& piece : *request.answer) bytes += piece.size();
-    std::string().swap(request.bytes);
+    const std::size_t bytes = request.answer->size();
+    request.call.bytes = {};
     request.call.input.Resize(0);
     request.call.held.Resize(bytes);
     std::optional<runtime::ClientWait> stalled;
     if (bytes > kInputBytes) stalled.emplace(request.call.account, bytes, [this] { End(); });
-    for (std::string& piece : *request.answer) {
-      const auto patience =
-          door_.options.limits.answer_patience * (1 + static_cast<int>(piece.size() / kMiB));
-      door_.world.executor().Arm(answering_, door_.world.Now() + patience);
-      const Status written = co_await stream_->Write(std::move(piece));
-      if (!written) co_return End();
-    }
-    door_.world.executor().Disarm(answering_);
+    const bool sent = co_await Send(std::move(*request.answer));
+    if (!sent) co_return End();
     const bool last = request.call.closes;
     requests_.pop_front();
     answered_.NotifyAll();
     if (last || (draining_ && requests_.empty())) co_return End();
   }
   writing_ = false;
+}
+
+Task<bool> Connection::Send(BufferChain answer) {
+  const std::size_t size = answer.size();
+  for (std::size_t at = 0; at < size; at += kSendStepBytes) {
+    BufferChain step;
+    if (size <= kSendStepBytes) {
+      std::swap(step, answer);
+    } else {
+      step.Append(answer, at, kSendStepBytes);
+    }
+    const auto patience =
+        door_.options.limits.answer_patience * (1 + static_cast<int>(step.size() / kMiB));
+    door_.world.executor().Arm(answering_, door_.world.Now() + patience);
+    const Status written = co_await stream_->WriteChain(std::move(step));
+    if (!written) co_return false;
+  }
+  door_.world.executor().Disarm(answering_);
+  co_return true;
 }
 
 void Connection::Record(Request& request) {

@@ -52,10 +52,12 @@ class Connection final : public net::StreamServer::Connection {
   /// Null: the client has gone, or sent what is no request.
   runtime::Task<std::unique_ptr<Request>> ReadRequest();
   /// Until so much is in input_; false: it never will be.
-  runtime::Task<bool> Buffer(std::size_t bytes);
+  runtime::Task<bool> Fill(std::size_t bytes);
   bool ReadHead(Request& request) const;
   runtime::Task<void> Serve(Request* request);
   runtime::Task<void> WriteAnswers();
+  /// False: the client has gone.
+  runtime::Task<bool> Send(BufferChain answer);
   void Record(Request& request);
   /// Whether nothing is lost if it ends now.
   bool OnlyWaits() const;

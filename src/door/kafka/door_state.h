@@ -35,6 +35,7 @@ struct DoorState final : net::StreamServer {
   const KafkaDoorOptions options;
   node::Streams& streams;
   Counter& wakeups;
+  Counter& partition_reads;
   Counter& group_requests;
   Counter& transaction_requests;
   FetchSessions fetch_sessions;

@@ -165,7 +165,7 @@ TEST_F(DoorTest, AnswersUnknownVersionsAsKafkaDoes) {
     out.Put(static_cast<std::int16_t>(version));
     out.Put(std::int32_t{1});
     out.Text("newer");
-    client.Send(std::move(out).Finish().front());
+    client.Send(std::move(out).Finish().ToString());
     client.Run();
     EXPECT_TRUE(client.closed()) << key << " " << version;
   }

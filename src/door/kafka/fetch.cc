@@ -2,6 +2,8 @@
 #include "door/kafka/fetch.h"
 
 #include <algorithm>
+#include <memory>
+#include <optional>
 #include <tuple>
 #include <utility>
 
@@ -26,6 +28,14 @@ using Answered = FetchResponse::PartitionData;
 constexpr std::int8_t kReadCommitted = 1;
 /// Looked at before others have their turn.
 constexpr Knob kPartitionsOfTurn("kafka_partitions_of_turn", 64);
+/// So many unchanged partitions take about as long as one read.
+constexpr std::size_t kUnchangedPerRead = 32;
+/// Fewer partitions cost less to read than to watch.
+constexpr std::size_t kWatchedPartitionsMin = 8;
+/// Watches are dropped when they outnumber a request's partitions so many times.
+constexpr std::size_t kWatchedPerNamedMax = 4;
+/// A client that has left so many sessions unused does not implement them.
+constexpr std::size_t kUnusedSessionsMax = 3;
 /// Partitions whose ends one request asks for at a time: each asks whether its leader still leads.
 constexpr Knob kAtOnce("kafka_offsets_at_once", 64);
 
@@ -64,13 +74,15 @@ Task<KafkaError> Read(Call* call, const FetchRequest* request, node::StreamParti
   const bool committed_only = request->isolation_level == kReadCommitted;
   const std::size_t room = RoomFor(*call, *request, *wanted, *look);
   const Instant deadline = call->Until();
+  door.partition_reads.Add();
   node::Streams::Extent extent;
   if (room > 0 || look->bytes == 0) {
     ChangeTopics* const changes = door.options.changes;
     const std::int64_t from = wanted->fetch_offset;
     const bool is_feed = changes != nullptr && !node::KeyspaceOfChanges(partition.stream).empty();
-    auto fetch = is_feed ? changes->FetchChanges(call, partition, from, room)
-                         : door.streams.Fetch(partition, from, room, committed_only, deadline);
+    auto fetch = is_feed
+                     ? changes->FetchChanges(call, partition, from, room)
+                     : door.streams.FetchShared(partition, from, room, committed_only, deadline);
     auto read = co_await std::move(fetch);
     // The topic cannot show all records. Clients pass this error on to the application.
     if (!read && is_feed && read.error().code == ErrorCode::kQuota)
@@ -95,7 +107,7 @@ Task<KafkaError> Read(Call* call, const FetchRequest* request, node::StreamParti
   }
   const KafkaError stale = CheckEpoch(wanted->current_leader_epoch, extent.epoch);
   if (stale != KafkaError::kNone) {
-    answer->records.clear();
+    answer->records.Clear();
     co_return stale;
   }
   Show(extent, *answer);
@@ -104,15 +116,46 @@ Task<KafkaError> Read(Call* call, const FetchRequest* request, node::StreamParti
   co_return KafkaError::kNone;
 }
 
+/// Answers as Read would if the consumer has all that it may read. False: Read must answer.
+bool AnswerUnchanged(const FetchRequest& request, const Wanted& wanted,
+                     const std::optional<node::Streams::Extent>& extent, Answered& answer) {
+  if (!extent || CheckEpoch(wanted.current_leader_epoch, extent->epoch) != KafkaError::kNone)
+    return false;
+  const bool committed_only = request.isolation_level == kReadCommitted;
+  if (wanted.fetch_offset != (committed_only ? extent->stable : extent->end)) return false;
+  if (committed_only) answer.aborted_transactions.emplace();
+  Show(*extent, answer);
+  return true;
+}
+
+std::size_t CountPartitions(const FetchRequest& request) {
+  std::size_t count = 0;
+  for (const auto& topic : request.topics) count += topic.partitions.size();
+  return count;
+}
+
+void ShowError(const Call& call, KafkaError error, const std::string& topic, FetchPass& pass,
+               Answered& answer) {
+  pass.failed = true;
+  answer.error_code = call.Tell(error);
+  answer.high_watermark = -1;
+  if (error != KafkaError::kNotLeaderOrFollower) return;
+  const Leader leader =
+      LeaderElsewhere(call.door, {topic, static_cast<std::uint32_t>(answer.partition_index)});
+  answer.current_leader = {leader.id, leader.epoch};
+  pass.moved = pass.moved || leader.id >= 0;
+}
+
 }  // namespace
 
 bool FetchPass::Satisfies(const FetchRequest& request) const {
   return std::cmp_greater_equal(bytes, request.min_bytes) || failed || (reduced && bytes > 0);
 }
 
-Task<FetchPass> ReadPartitions(Call* call, const FetchRequest* request) {
+Task<FetchPass> ReadPartitions(Call* call, const FetchRequest* request,
+                               const WatchedExtents* watched) {
   FetchPass look;
-  std::size_t looked = 0;
+  std::size_t work = 0;
   for (const auto& topic : request->topics) {
     const bool by_id = call->version >= 13;
     const std::string name =
@@ -121,31 +164,32 @@ Task<FetchPass> ReadPartitions(Call* call, const FetchRequest* request) {
     answered.topic = topic.topic;
     answered.topic_id = topic.topic_id;
     const bool allowed = name.empty() || call->May(acl::kReadTopic, name);
+    const WatchedExtents::Topic* const known =
+        watched != nullptr ? watched->FindTopic(name) : nullptr;
+    answered.partitions.reserve(topic.partitions.size());
     for (const Wanted& wanted : topic.partitions) {
+      if (++work > kUnchangedPerRead * kPartitionsOfTurn.value()) {
+        work = 0;
+        co_await runtime::Yield(call->door.world.executor());
+      }
       Answered& answer = answered.partitions.emplace_back();
       answer.partition_index = wanted.partition;
+      const auto number = static_cast<std::uint32_t>(wanted.partition);
+      if (allowed && known != nullptr &&
+          AnswerUnchanged(*request, wanted, watched->Find(*known, number), answer)) {
+        ++look.unchanged;
+        continue;
+      }
+      work += kUnchangedPerRead;
       KafkaError error = KafkaError::kTopicAuthorizationFailed;
       if (name.empty()) {
         error = by_id ? KafkaError::kUnknownTopicId : KafkaError::kUnknownTopicOrPartition;
       } else if (wanted.partition < 0) {
         error = KafkaError::kUnknownTopicOrPartition;
       } else if (allowed) {
-        error = co_await Read(call, request, {name, static_cast<std::uint32_t>(wanted.partition)},
-                              &wanted, &look, &answer);
+        error = co_await Read(call, request, {name, number}, &wanted, &look, &answer);
       }
-      if (error != KafkaError::kNone) {
-        look.failed = true;
-        answer.error_code = call->Tell(error);
-        answer.high_watermark = -1;
-      }
-      if (error == KafkaError::kNotLeaderOrFollower) {
-        const Leader leader =
-            LeaderElsewhere(call->door, {name, static_cast<std::uint32_t>(wanted.partition)});
-        answer.current_leader = {leader.id, leader.epoch};
-        look.moved = look.moved || leader.id >= 0;
-      }
-      if (++looked % kPartitionsOfTurn.value() == 0)
-        co_await runtime::Yield(call->door.world.executor());
+      if (error != KafkaError::kNone) ShowError(*call, error, name, look, answer);
     }
   }
   call->held.Resize(look.bytes);
@@ -173,35 +217,64 @@ bool ReadsChanges(const DoorState& door, const FetchRequest& request) {
   });
 }
 
+bool IsWorthWatching(const Call& call, const FetchRequest& request) {
+  const bool wants_session = request.session_epoch == FetchSession::kOpens &&
+                             call.client.unused_sessions < kUnusedSessionsMax;
+  return !wants_session && CountPartitions(request) >= kWatchedPartitionsMin &&
+         !ReadsChanges(call.door, request);
+}
+
 namespace {
+
+/// Creates or drops the connection's WatchedExtents, as a full fetch needs.
+void PrepareWatches(Call& call, const FetchRequest& request) {
+  std::unique_ptr<WatchedExtents>& watched = call.client.extents;
+  if (!IsWorthWatching(call, request)) return watched.reset();
+  if (watched != nullptr && watched->size() <= kWatchedPerNamedMax * CountPartitions(request))
+    return;
+  DoorState& door = call.door;
+  watched =
+      std::make_unique<WatchedExtents>(door.world.executor(), door.streams, door.fetch_sessions);
+}
+
+Task<void> AwaitRecords(Call& call, const FetchRequest& request, FetchPass& pass, Instant until) {
+  if (call.client.extents != nullptr) return call.client.extents->AwaitChange(until);
+  std::vector<std::pair<node::StreamPartition, std::int64_t>> ends;
+  ends.reserve(pass.extents.size());
+  for (auto& [partition, extent] : pass.extents) {
+    ends.emplace_back(std::move(partition),
+                      request.isolation_level == kReadCommitted ? extent.stable : extent.end);
+  }
+  return call.door.streams.AwaitMore(std::move(ends), until);
+}
 
 Task<FetchResponse> FetchFully(Call* call, FetchRequest request) {
   DoorState& door = call->door;
   CloseFetchSession(*call, request);
+  PrepareWatches(*call, request);
+  std::unique_ptr<WatchedExtents>& watched = call->client.extents;
+  const bool opens = request.session_epoch == FetchSession::kOpens && watched == nullptr;
   const Instant until = FetchDeadline(*call, request);
   for (;;) {
+    if (watched != nullptr) co_await watched->Refresh();
     const CachedSession::Versions versions = VersionsOf(*call);
-    FetchPass pass = co_await ReadPartitions(call, &request);
-    if (pass.Satisfies(request) || pass.extents.empty() || door.world.Now() >= until) {
+    FetchPass pass = co_await ReadPartitions(call, &request, watched.get());
+    if (watched != nullptr && !watched->Add(pass.extents)) watched.reset();
+    const bool names_none = pass.extents.empty() && pass.unchanged == 0;
+    if (pass.Satisfies(request) || names_none || door.world.Now() >= until) {
       if (pass.moved) AddEndpoints(door, pass.response);
-      if (request.session_epoch == FetchSession::kOpens)
-        OpenFetchSession(*call, request, versions, pass);
+      if (opens) OpenFetchSession(*call, request, versions, pass);
       co_return std::move(pass.response);
     }
     pass.response = {};
     call->held.Resize(0);
+    if (watched == nullptr && pass.unchanged > 0) continue;  // those have just lost their watches
     const Waiting waiting(*call);
     if (pass.lacked > 0) {
       std::ignore = co_await call->held.Admit(pass.lacked, until);
       continue;
     }
-    std::vector<std::pair<node::StreamPartition, std::int64_t>> ends;
-    ends.reserve(pass.extents.size());
-    for (auto& [partition, extent] : pass.extents) {
-      ends.emplace_back(std::move(partition),
-                        request.isolation_level == kReadCommitted ? extent.stable : extent.end);
-    }
-    co_await door.streams.AwaitMore(std::move(ends), until);
+    co_await AwaitRecords(*call, request, pass, until);
     if (door.world.Now() < until) co_await GatherRecords(call, pass.bytes, until);
   }
 }

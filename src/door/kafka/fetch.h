@@ -16,11 +16,12 @@ namespace coterie::door::kafka {
 struct FetchPass {
   FetchResponse response;
   std::size_t bytes = 0;
-  bool failed = false;     ///< some partition has an error: the client is to know at once
-  bool moved = false;      ///< some is led elsewhere
-  bool reduced = false;    ///< memory was short, so it has less than was asked for
-  std::size_t lacked = 0;  ///< there was no memory for a batch of so many bytes
-  /// Of the partitions that have no error, in the order of the response.
+  bool failed = false;        ///< some partition has an error: the client is to know at once
+  bool moved = false;         ///< some is led elsewhere
+  bool reduced = false;       ///< memory was short, so it has less than was asked for
+  std::size_t lacked = 0;     ///< there was no memory for a batch of so many bytes
+  std::size_t unchanged = 0;  ///< partitions that were not read, because their extents are watched
+  /// Of the partitions that were read without an error, in the order of the response.
   std::vector<std::pair<node::StreamPartition, node::Streams::Extent>> extents{};
 
   /// Whether the request need not wait for more.
@@ -28,7 +29,10 @@ struct FetchPass {
 };
 
 /// Records count in `call->held`, and what that holds at the start is theirs to use.
-runtime::Task<FetchPass> ReadPartitions(Call* call, const FetchRequest* request);
+runtime::Task<FetchPass> ReadPartitions(Call* call, const FetchRequest* request,
+                                        const WatchedExtents* watched = nullptr);
+/// Whether a full fetch uses WatchedExtents, and gets no session.
+bool IsWorthWatching(const Call& call, const FetchRequest& request);
 /// Until when the request may wait for records.
 Instant FetchDeadline(const Call& call, const FetchRequest& request);
 /// After a wait, lets the records that a request with a large `min_bytes` waits for accumulate.

@@ -188,5 +188,97 @@ TEST_F(FetchSessionTest, BelongsToItsUser) {
   EXPECT_EQ(Ask({.session_id = id, .session_epoch = 1}), "FETCH_SESSION_ID_NOT_FOUND");
 }
 
+/// Full fetches on one connection, as librdkafka sends them.
+class SessionlessFetchTest : public FetchSessionTest {
+ protected:
+  static FetchRequest All(int partitions = kPartitions) {
+    FetchRequest request = Full(partitions);
+    request.session_epoch = -1;
+    return request;
+  }
+  /// As Summary, without the partitions that have neither records nor an error.
+  static std::string News(std::optional<FetchResponse> response) {
+    if (response) {
+      std::erase_if(response->responses.at(0).partitions,
+                    [](const auto& one) { return one.records.empty() && one.error_code == 0; });
+    }
+    return Summary(response);
+  }
+  std::size_t Charged() {
+    return world.memory().pool()->charged(runtime::MemoryConsumer::kCatalogs);
+  }
+};
+
+TEST_F(SessionlessFetchTest, ReadsOnlyWhatHasChanged) {
+  KafkaClient client = Connect();
+  FetchRequest request = All();
+  const std::string first = Summary(client.Ask(12, request));
+  EXPECT_EQ(Summary(client.Ask(12, request)), first);
+  request.max_wait_ms = 60'000;
+  client.Tell(12, request);
+  client.Run(10s);
+  EXPECT_EQ(streams.fetches, kPartitions);
+  Append(150);
+  EXPECT_EQ(News(client.Take<FetchRequest>(12)), "150+ ");
+  request.max_wait_ms = 0;
+  request.topics[0].partitions[150].fetch_offset = 1;
+  EXPECT_EQ(client.Ask(12, request)->responses.at(0).partitions.at(150).high_watermark, 1);
+  EXPECT_EQ(streams.fetches, kPartitions + 1);
+  EXPECT_EQ(News(client.Ask(12, All())), "150+ ");
+}
+
+TEST_F(SessionlessFetchTest, ReportsTheErrorsOfARead) {
+  KafkaClient client = Connect();
+  Append(0);
+  FetchRequest request = All();
+  request.topics[0].partitions[0].fetch_offset = 1;
+  EXPECT_EQ(News(client.Ask(12, request)), "");
+  FetchRequest wrong = request;
+  wrong.topics[0].partitions[1].fetch_offset = 1;
+  wrong.topics[0].partitions[2].current_leader_epoch = 2;
+  EXPECT_EQ(News(client.Ask(12, wrong)), "1OFFSET_OUT_OF_RANGE 2FENCED_LEADER_EPOCH ");
+  Connect().Ask(3, DeleteTopicsRequest{.topic_names = {"t"}, .timeout_ms = 1000});
+  EXPECT_TRUE(News(client.Ask(12, request)).starts_with("0UNKNOWN_TOPIC_OR_PARTITION 1UNKNOWN"));
+  Create();
+  EXPECT_EQ(News(client.Ask(12, request)), "0OFFSET_OUT_OF_RANGE ");
+  streams.fails = Error{ErrorCode::kNotLeader, Outcome::kNotApplied, ""};
+  streams.SetPlace({NodeId(2), Term(4), {NodeId(2)}});
+  EXPECT_TRUE(News(client.Ask(12, request)).ends_with(" 199NOT_LEADER_OR_FOLLOWER "));
+}
+
+TEST_F(SessionlessFetchTest, IsWokenWithoutMemoryForItsWatches) {
+  world.memory().pool()->SetLimit(1U << 20);  // enough for half of the partitions
+  KafkaClient client = Connect();
+  client.Ask(12, All(kPartitions / 2));
+  EXPECT_GT(Charged(), 0U);
+  FetchRequest request = All();
+  request.max_wait_ms = 3000;
+  client.Tell(12, request);
+  client.Run();
+  EXPECT_EQ(Charged(), 0U);
+  Append(3);
+  EXPECT_EQ(News(client.Take<FetchRequest>(12)), "3+ ");
+}
+
+TEST_F(SessionlessFetchTest, ReleasesTheWatchesThatItNoLongerNeeds) {
+  KafkaClient client = Connect();
+  client.Ask(12, All());
+  const std::size_t all = Charged();
+  client.Ask(12, All(kPartitions / 10));
+  EXPECT_EQ(Charged(), all / 10);
+  client.Hangup();
+  client.Run();
+  EXPECT_EQ(Charged(), 0U);
+}
+
+TEST_F(SessionlessFetchTest, ServesAClientThatNeverUsesItsSessions) {
+  KafkaClient client = Connect();
+  for (int i = 0; i < 5; ++i) client.Ask(12, Full());
+  const int before = streams.fetches;
+  EXPECT_EQ(client.Ask(12, Full())->session_id, 0);
+  EXPECT_EQ(streams.fetches, before);
+  EXPECT_EQ(door->state().fetch_sessions.size(), 0U);
+}
+
 }  // namespace
 }  // namespace coterie::door::kafka

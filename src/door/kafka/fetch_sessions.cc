@@ -76,6 +76,19 @@ void FetchSessions::Close(CachedSession& session) {
   sessions_.erase(std::exchange(session.id, 0));
 }
 
+bool FetchSessions::TryReserve(std::size_t bytes) {
+  if (!MakeRoom(bytes, /*partitions=*/0, nullptr)) return false;
+  *node_bytes_ += bytes;
+  charge_.Resize(charge_.bytes() + bytes);
+  return true;
+}
+
+void FetchSessions::Release(std::size_t bytes) {
+  if (bytes == 0) return;
+  *node_bytes_ -= bytes;
+  charge_.Resize(charge_.bytes() - bytes);
+}
+
 void FetchSessions::Count(CachedSession& session, std::size_t bytes) {
   const std::size_t before = std::exchange(session.counted, bytes);
   if (before == bytes) return;

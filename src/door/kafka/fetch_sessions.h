@@ -68,6 +68,10 @@ class FetchSessions {
   void Close(CachedSession& session);
   std::size_t size() const { return sessions_.size(); }
 
+  /// Memory of the same share, for a consumer without a session. False: there is no room.
+  bool TryReserve(std::size_t bytes);
+  void Release(std::size_t bytes);
+
  private:
   /// Evicts until `more` bytes fit, for a session of so many partitions.
   bool MakeRoom(std::size_t more, std::size_t partitions, const CachedSession* own);

@@ -27,7 +27,7 @@ struct ForwardedRequest {
 };
 
 struct ForwardedResponse {
-  std::optional<Pieces> pieces;
+  std::optional<BufferChain> bytes;
   bool closes = false;
   bool waited = false;
 };
@@ -44,8 +44,8 @@ Task<ForwardedResponse> ServeForwarded(DoorState* door, ForwardedRequest request
   Call call{.door = *door, .client = client, .version = request.version};
   call.input.Resize(request.reserved);
   call.waits_elsewhere = std::move(request.waits);
-  auto pieces = co_await Answer(&call, request.key, request.correlation, request.body);
-  co_return ForwardedResponse{std::move(pieces), call.closes, call.waited};
+  auto bytes = co_await Answer(&call, request.key, request.correlation, request.body);
+  co_return ForwardedResponse{std::move(bytes), call.closes, call.waited};
 }
 
 template <class T>
@@ -66,8 +66,8 @@ Task<T> CallCoordinator(DoorState* door, GroupMethod<T> method, std::string grou
 
 }  // namespace
 
-Task<std::optional<Pieces>> Forward(Call* call, std::size_t reactor, std::int16_t key,
-                                    std::int32_t correlation, std::string_view body) {
+Task<std::optional<BufferChain>> Forward(Call* call, std::size_t reactor, std::int16_t key,
+                                         std::int32_t correlation, std::string_view body) {
   call->waits_elsewhere = std::make_shared<std::atomic<bool>>(false);
   const Client& client = call->client;
   ForwardedRequest request{.key = key,
@@ -89,14 +89,12 @@ Task<std::optional<Pieces>> Forward(Call* call, std::size_t reactor, std::int16_
   };
   auto response = co_await call->door.options.reactors.Ask<ForwardedResponse>(
       reactor, Instant::max(), std::move(serve));
-  if (!response || !response->pieces) co_return std::nullopt;
+  if (!response || !response->bytes) co_return std::nullopt;
   call->closes = response->closes;
   call->waited = response->waited;
   // The response counts against this reactor's budget until the client has taken it.
-  std::size_t bytes = 0;
-  for (const std::string& piece : *response->pieces) bytes += piece.size();
-  call->held.Resize(bytes);
-  co_return std::move(response->pieces);
+  call->held.Resize(response->bytes->size());
+  co_return std::move(response->bytes);
 }
 
 Task<Coordinator::Answer<Coordinator::View>> DescribeGroup(const Call& call,

@@ -15,8 +15,8 @@ namespace coterie::door::kafka {
 
 /// As kafka::Answer, on another reactor. That one gets a copy of the client's identity, but none of
 /// the connection's sessions. Destroying the task cancels a request that waits.
-runtime::Task<std::optional<Pieces>> Forward(Call* call, std::size_t reactor, std::int16_t key,
-                                             std::int32_t correlation, std::string_view body);
+runtime::Task<std::optional<BufferChain>> Forward(Call* call, std::size_t reactor, std::int16_t key,
+                                                  std::int32_t correlation, std::string_view body);
 
 // The Coordinator's calls from any reactor, for requests that can name several groups.
 

@@ -68,7 +68,10 @@ void OpenFetchSession(Call& call, const FetchRequest& request, CachedSession::Ve
   FetchSessions& sessions = call.door.fetch_sessions;
   // Some clients ask for a session with every fetch, and never use one.
   const auto previous = sessions.Find(call.client.fetch_session, call.User());
-  if (previous != nullptr && previous->state.epoch() == 1) sessions.Close(*previous);
+  const bool unused = previous != nullptr && previous->state.epoch() == 1;
+  if (unused) sessions.Close(*previous);
+  call.client.unused_sessions = unused ? call.client.unused_sessions + 1 : 0;
+  if (IsWorthWatching(call, request)) return;
   const auto session = sessions.Open(request, call.version, call.User());
   if (session == nullptr) return;
   session->checked = versions;

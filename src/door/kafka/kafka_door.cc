@@ -63,6 +63,7 @@ DoorState::DoorState(runtime::World& the_world, KafkaDoorOptions the_options)
       options(std::move(the_options)),
       streams(*options.streams),
       wakeups(world.metrics().counter(Metric::kWakeups, {"kafka"})),
+      partition_reads(world.metrics().counter(Metric::kKafkaPartitionReads)),
       group_requests(node::WorkCounter(world, options.reactors.index(), "kafka_group")),
       transaction_requests(node::WorkCounter(world, options.reactors.index(), "kafka_transaction")),
       fetch_sessions(world, streams, options.session_bytes, options.limits.idle_max),

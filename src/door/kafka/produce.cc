@@ -32,7 +32,7 @@ constexpr std::size_t kInflatedFreely = 8u << 20;
 /// One partition's batch, and where its answer goes.
 struct Part {
   node::StreamPartition partition;
-  std::string batch;
+  Buffer batch;
   Answered* answer;
   std::size_t in_sync_min = 1;
   bool lacks_memory = false;  ///< to check it, so Store refuses it
@@ -67,7 +67,7 @@ struct Gathering {
 Task<BatchVerdict> ValidateOffReactor(Call* call, Part* part, streams::Limits limits,
                                       std::size_t most, bool charges) {
   struct Work {
-    std::string batch;
+    Buffer batch;
     runtime::MemoryCharge charge;
     BatchVerdict verdict{};
     std::string traceparent{};
@@ -83,8 +83,7 @@ Task<BatchVerdict> ValidateOffReactor(Call* call, Part* part, streams::Limits li
     work->charge.Resize(0);
     // The log would refuse it, and a request must not hold many batches that have grown.
     if (work->batch.size() <= limits.batch_bytes_max) return;
-    work->batch = std::string();
-    work->batch.shrink_to_fit();
+    work->batch = {};
     work->verdict = {KafkaError::kMessageTooLarge,
                      "In the topic's compression.type, the batch exceeds max.message.bytes."};
   });
@@ -210,7 +209,7 @@ Task<Result<node::Streams::Appended>> Store(Call* call, Part* part, streams::Bat
     co_return Fail(ErrorCode::kOverloaded, "There is no memory to check the batch.");
   if (LacksReplicas(call->door, *part, place))
     co_return Fail(ErrorCode::kTooFewReplicas, "Fewer than min.insync.replicas are in sync.");
-  auto appended = co_await streams.Append(part->partition, std::move(part->batch), deadline);
+  auto appended = co_await streams.AppendShared(part->partition, std::move(part->batch), deadline);
   const bool lacks_earlier = !appended && appended.error().code == ErrorCode::kOutOfSequence &&
                              refused.Precede(part->partition, head, call->place);
   if (lacks_earlier) co_return RefuseForEarlier();
@@ -261,7 +260,8 @@ bool NamesLeader(const ProduceResponse& response) {
 }
 
 /// Empty answers in the request's order, and what each is about.
-std::vector<Part> PartsOf(const ProduceRequest& request, ProduceResponse& response) {
+std::vector<Part> PartsOf(const Buffer& bytes, const ProduceRequest& request,
+                          ProduceResponse& response) {
   std::vector<Part> parts;
   response.responses.reserve(request.topic_data.size());
   for (const auto& topic : request.topic_data) {
@@ -270,7 +270,7 @@ std::vector<Part> PartsOf(const ProduceRequest& request, ProduceResponse& respon
     for (const auto& partition : topic.partition_data) {
       answers.push_back({.index = partition.index});
       parts.push_back({{std::string(topic.name), static_cast<std::uint32_t>(partition.index)},
-                       std::string(partition.records.value_or("")),
+                       bytes.SliceOrCopy(partition.records.value_or("")),
                        &answers.back()});
     }
   }
@@ -290,7 +290,7 @@ Task<ProduceResponse> Handle(Call* call, ProduceRequest request) {
     co_return response;
   }
   const Instant deadline = call->Until(request.timeout_ms);
-  std::vector<Part> parts = PartsOf(request, response);
+  std::vector<Part> parts = PartsOf(call->bytes, request, response);
   OfTransaction transaction;
   if (request.transactional_id) {
     // Without a majority the lookup lasts until the deadline. If librdkafka aborts meanwhile and

@@ -33,11 +33,11 @@ class Fuzzed final : public DoorTest {
       out.Put(api.key);
       out.Put(version);
       out.Put(++sent_);
-      std::string request = std::move(out).Finish().front();
+      std::string request = std::move(out).Finish().ToString();
       request += fields;
       Writer length;
       length.Put(static_cast<std::int32_t>(request.size() - 4));
-      request.replace(0, 4, std::move(length).Finish().front().substr(4));
+      request.replace(0, 4, std::move(length).Finish().ToString().substr(4));
       client.Send(std::move(request));
       client.Run(10ms);
       Check(client, api, version);

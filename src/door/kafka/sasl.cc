@@ -149,14 +149,13 @@ Task<SaslAuthenticateResponse> Handle(Call* call, SaslAuthenticateRequest reques
   co_return response;
 }
 
-Task<std::optional<Pieces>> AnswerBare(Call* call, std::string_view words) {
+Task<std::optional<BufferChain>> AnswerBare(Call* call, std::string_view words) {
   const auto answer = co_await GoOn(call, words);
   if (!answer) co_return std::nullopt;
   Writer out;
   out.Bytes(*answer);
-  Pieces pieces = std::move(out).Finish();
-  pieces.front().erase(0, sizeof(std::int32_t));  // the words have a length, and no other head
-  co_return pieces;
+  // The words have a length, and no other head.
+  co_return BufferChain(std::move(out).Finish().ToString().substr(sizeof(std::int32_t)));
 }
 
 }  // namespace coterie::door::kafka

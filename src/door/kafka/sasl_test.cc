@@ -132,7 +132,7 @@ TEST_F(SaslTest, TakesBareWords) {
   EXPECT_EQ(client.Ask(0, SaslHandshakeRequest{"PLAIN"})->error_code, 0);
   Writer out;
   out.Bytes(Plain("reader", "pw"));
-  client.Send(std::move(out).Finish().front().substr(4));
+  client.Send(std::move(out).Finish().ToString().substr(4));
   client.Run();
   EXPECT_EQ(client.TakeFrame(), "");
   EXPECT_TRUE(client.Ask(9, MetadataRequest{}));

@@ -72,7 +72,7 @@ class ShareDoorTest : public DoorTest {
       for (const auto& partition : answered.partitions) {
         for (const std::int16_t error : {partition.error_code, partition.acknowledge_error_code})
           if (error != 0) return std::string(NameOf(KafkaError(error)));
-        std::string_view left = partition.records;
+        std::string_view left = partition.records.inline_bytes();
         for (const auto& range : partition.acquired_records) {
           for (std::int64_t offset = range.first_offset; offset <= range.last_offset; ++offset) {
             const auto head = streams::ReadHead(left);

@@ -148,7 +148,7 @@ void Show(Answered& answer, Queues::Message& message) {
   } else {
     ranges.push_back({message.offset, message.offset, deliveries});
   }
-  answer.records += OwnBatch(message);
+  answer.records.Adopt(OwnBatch(message));
 }
 
 /// Up to `max` records of a stream, as soon as there are some.

@@ -3,6 +3,7 @@
 #include <string>
 #include <vector>
 
+#include "base/buffer.h"
 #include "base/ids.h"
 #include "base/status.h"
 #include "base/time.h"
@@ -34,6 +35,16 @@ class StreamReplica {
   /// kNotLeader, kOverloaded, kDiskFull, kProposalDropped (not applied); kTimedOut, kLeaderChanged,
   /// kConnectionClosed (perhaps unknown).
   virtual runtime::Task<Result<streams::Reply>> Ask(streams::Request request, Instant deadline) = 0;
+
+  // As Ask, but the batches stay outside the messages, which would copy them. These are not
+  // forwarded: a follower fails with kNotLeader.
+
+  virtual runtime::Task<Result<streams::Reply>> Append(streams::Partition partition, Buffer batch,
+                                                       Instant deadline) = 0;
+  /// Does not wait for records. `*batches` outlives the call, and gets the reply's batches.
+  virtual runtime::Task<Result<streams::Reply>> Fetch(streams::Partition partition,
+                                                      streams::Fetch fetch, BufferChain* batches,
+                                                      Instant deadline) = 0;
 
   /// Has `watcher` told when the partition changes, and when the replica begins or ceases to lead;
   /// until Unwatch. `partition`: a streams::layout::PartitionName.

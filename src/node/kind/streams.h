@@ -9,8 +9,10 @@
 #include <optional>
 #include <string>
 #include <string_view>
+#include <utility>
 #include <vector>
 
+#include "base/buffer.h"
 #include "base/ids.h"
 #include "base/status.h"
 #include "base/time.h"
@@ -101,14 +103,19 @@ class Streams {
   /// awaiting the answers, are stored in that order; elsewhere they are passed on, once. Errors:
   /// ErrorCode::kNoStream, kTooLarge, ErrorCode::kBadBatch, ErrorCode::kOutOfSequence,
   /// ErrorCode::kProducerFenced.
-  virtual runtime::Task<Result<Appended>> Append(StreamPartition partition, std::string batch,
-                                                 Instant deadline) = 0;
+  virtual runtime::Task<Result<Appended>> AppendShared(StreamPartition partition, Buffer batch,
+                                                       Instant deadline) = 0;
+  runtime::Task<Result<Appended>> Append(StreamPartition partition, std::string batch,
+                                         Instant deadline) {
+    return AppendShared(std::move(partition), Buffer(std::move(batch)), deadline);
+  }
 
   struct Extent {
     std::int64_t start = 0;   ///< the first offset that is there
     std::int64_t stable = 0;  ///< what open transactions wrote begins here; else as `end`
     std::int64_t end = 0;     ///< the next offset to be given
     Term epoch;
+    friend bool operator==(const Extent&, const Extent&) = default;
   };
   /// Of this node's replica if it leads: as new as every acknowledged append. Errors: kNotLeader
   /// with who leads in its text.
@@ -117,16 +124,26 @@ class Streams {
     std::int64_t producer;
     std::int64_t first;  ///< offset
   };
-  struct Read {
-    std::string batches;  ///< whole ones; the first may begin before what was asked for
+  template <class Bytes>
+  struct BasicRead {
+    Bytes batches;  ///< whole ones; the first may begin before what was asked for
     Extent extent;
     std::vector<Aborted> aborted;  ///< by `first`; if only what is committed was asked for
   };
+  using Read = BasicRead<std::string>;
+  using SharedRead = BasicRead<BufferChain>;
   /// Up to `bytes` of batches, but at least one if there is one. Errors: kNotLeader,
   /// ErrorCode::kOffsetOutOfRange.
-  virtual runtime::Task<Result<Read>> Fetch(StreamPartition partition, std::int64_t from,
-                                            std::size_t bytes, bool committed_only,
-                                            Instant deadline) = 0;
+  virtual runtime::Task<Result<SharedRead>> FetchShared(StreamPartition partition,
+                                                        std::int64_t from, std::size_t bytes,
+                                                        bool committed_only, Instant deadline) = 0;
+  /// The same as a contiguous copy, for a caller that parses the batches.
+  runtime::Task<Result<Read>> Fetch(StreamPartition partition, std::int64_t from, std::size_t bytes,
+                                    bool committed_only, Instant deadline) {
+    auto read = co_await FetchShared(std::move(partition), from, bytes, committed_only, deadline);
+    if (!read) co_return std::unexpected(std::move(read.error()));
+    co_return Read{std::move(read->batches).ToString(), read->extent, std::move(read->aborted)};
+  }
   /// Answers when one of them has more than it had at the call, or `until` comes: for fetches that
   /// wait. `from`: what each waits for.
   virtual runtime::Task<void> AwaitMore(std::vector<std::pair<StreamPartition, std::int64_t>> from,
@@ -207,6 +224,8 @@ class StreamWatch {
   virtual void Add(std::vector<Entry> entries) = 0;
   /// A report that is under way may still arrive.
   virtual void Remove(std::vector<std::uint64_t> keys) = 0;
+  /// Returns when every change that preceded the call has been reported.
+  virtual runtime::Task<void> Flush() = 0;
 };
 
 }  // namespace coterie::node

@@ -9,8 +9,9 @@ runtime::Task<Result<Streams::Appended>> AppendWithRetries(runtime::Executor* ex
                                                            StreamPartition partition,
                                                            std::string batch, Instant deadline) {
   Retrier retrier(*executor, {.deadline = deadline, .retry = Retry::kIfMisrouted});
+  const Buffer shared(std::move(batch));
   for (;;) {
-    auto appended = co_await streams->Append(partition, batch, deadline);
+    auto appended = co_await streams->AppendShared(partition, shared, deadline);
     if (appended || !retrier.Allows(appended.error())) co_return appended;
     co_await retrier.Pause();
   }

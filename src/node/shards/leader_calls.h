@@ -1,5 +1,6 @@
 #pragma once
 
+#include <memory>
 #include <string>
 #include <utility>
 
@@ -31,10 +32,15 @@ class LeaderCalls {
     request.clear_passed();
     auto answer = co_await group->replica().ProposeInTerm(encode_(request), term, deadline,
                                                           awaited_elsewhere);
-    if (!answer) co_return std::unexpected(std::move(answer.error()));
+    co_return ReplyOf(std::move(answer));
+  }
+
+  /// The result of a proposal, as Propose returns it.
+  static Result<Reply> ReplyOf(Result<std::unique_ptr<model::StateMachine::Answer>> answer) {
+    if (!answer) return std::unexpected(std::move(answer.error()));
     Reply reply = std::move(static_cast<Answer&>(**answer).reply);
-    if (reply.error() == 0) co_return reply;
-    co_return Fail(ErrorCode(reply.error()), std::move(*reply.mutable_message()));
+    if (reply.error() == 0) return reply;
+    return Fail(ErrorCode(reply.error()), std::move(*reply.mutable_message()));
   }
 
  private:

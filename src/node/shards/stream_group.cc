@@ -16,6 +16,7 @@
 #include "model/streams/once.h"
 #include "model/streams/queue_depth.h"
 #include "node/ordered/forward.h"
+#include "runtime/memory_budget.h"
 #include "storage/nonblocking_read.h"
 
 namespace coterie::node {
@@ -26,6 +27,8 @@ using streams::Request;
 namespace {
 // Of the newest batches, while it leads.
 constexpr std::size_t kTailBytes = 4u << 20;
+constexpr std::size_t kTailBytesMin = 64u << 10;
+constexpr std::size_t kTailsShareOfBudget = 4;
 // A list of streams is answered by then, whether or not there are new ones.
 constexpr Duration kListPatience = 5s;
 // A replica that has taken longer than this for an entry is behind.
@@ -56,11 +59,13 @@ StreamGroup::StreamGroup(const GroupHost& host, ShardId shard)
       world_(host.world),
       shard_(shard),
       leader_(host, streams::CommandOf),
+      tail_charge_(world_.memory().Charge(runtime::MemoryConsumer::kStreamTails)),
       streams_changed_(world_.executor()),
       removed_(world_.executor()) {
   store_.OnStreams([this] { streams_changed_.NotifyAll(); });
   store_.OnChanged([this](const std::string& partition) {
     SampleProgress();
+    SizeTail();
     Tell(partition);
     if (store_.removed_bytes() != reclaimed_bytes_) removed_.NotifyAll();
   });
@@ -122,8 +127,6 @@ runtime::Task<Result<std::string>> StreamGroup::OnAsk(std::string body, Instant 
 
 runtime::Task<Result<Reply>> StreamGroup::Ask(Request request, Instant deadline) {
   const ReplicaStatus status = replica().status();
-  if (status.leading && request.has_append())
-    COT_CO_TRY(streams::CheckBatch(request.append().batch()));
   auto answer = request.has_list_streams() ? ListStreams(std::move(request), deadline)
                 : status.leading           ? Lead(std::move(request), status.term, deadline)
                                  : ForwardToLeader<Reply>(&group_->replica(), Method::kStream,
@@ -145,35 +148,53 @@ runtime::Task<Result<Reply>> StreamGroup::Lead(Request request, Term term, Insta
   if (in_order && request.has_receive()) return GiveInOrder(std::move(request), term, deadline);
   if (in_order) return SettleInOrder(std::move(request), term, deadline);
   if (request.has_receive()) return Give(std::move(request), term, deadline);
-  const auto head = streams::ReadHead(request.append().batch());
-  if (head && head->producer >= streams::kOnceProducers)
-    return AppendOnce(std::move(request), term, deadline);
+  if (request.has_append()) {
+    return Append(std::move(*request.mutable_partition()),
+                  Buffer(std::move(*request.mutable_append()->mutable_batch())), deadline);
+  }
   // Every node follows the list of streams.
   const bool lists =
       request.has_create_stream() || request.has_change_stream() || request.has_remove_stream();
   return leader_.Propose(group_.get(), std::move(request), term, deadline, lists);
 }
 
+runtime::Task<Result<Reply>> StreamGroup::Append(streams::Partition partition, Buffer batch,
+                                                 Instant deadline) {
+  const ReplicaStatus status = replica().status();
+  if (!status.leading) co_return Fail(ErrorCode::kNotLeader);
+  COT_CO_ASSIGN(const streams::BatchHead head, streams::CheckBatch(batch));
+  if (head.producer >= streams::kOnceProducers)
+    COT_CO_TRY(co_await ForgetOldName(partition, head.producer, status.term, deadline));
+  if (storage::WritersMustWait(world_))
+    COT_CO_TRY(co_await storage::AwaitWritable(world_, deadline));
+  // This is the batch's only copy between the client's socket and the log.
+  MutableBuffer command = streams::WriteAppend(
+      {streams::layout::PartitionName(partition), clock::MiddleMs(world_.WallNow()), batch},
+      kProposalHeaderBytes);
+  batch = {};
+  auto answer = co_await group_->replica().ProposeInTerm(std::move(command), status.term, deadline);
+  co_return leader_.ReplyOf(std::move(answer));
+}
+
 // Upkeep forgets names by the minute. Whoever sends every five minutes must not depend on that: the
 // message would be taken for the last one, and lost.
-runtime::Task<Result<Reply>> StreamGroup::AppendOnce(Request request, Term term, Instant deadline) {
-  const std::int64_t name = streams::ReadHead(request.append().batch())->producer;
+runtime::Task<Status> StreamGroup::ForgetOldName(streams::Partition partition, std::int64_t name,
+                                                 Term term, Instant deadline) {
   const std::uint64_t now_ms = clock::MiddleMs(world_.WallNow());
   const std::uint64_t before_ms = now_ms - std::min(now_ms, streams::kOnceWithinMs);
-  const Result<bool> is_old = store_.IsSilent(request.partition(), name, before_ms);
+  const Result<bool> is_old = store_.IsSilent(partition, name, before_ms);
   if (!is_old) {
     group_->replica().OnDamage(is_old.error());
     co_return std::unexpected(is_old.error());
   }
   if (*is_old) {
     Request forget;
-    *forget.mutable_partition() = request.partition();
+    *forget.mutable_partition() = std::move(partition);
     forget.mutable_forget_producers()->set_before_ms(before_ms);
     forget.mutable_forget_producers()->add_producers(name);
     COT_CO_TRY(co_await leader_.Propose(group_.get(), std::move(forget), term, deadline));
   }
-  auto reply = co_await leader_.Propose(group_.get(), std::move(request), term, deadline);
-  co_return reply;
+  co_return Ok();
 }
 
 // Who fetches may be told of less than there is: what it is told of is committed. But that there is
@@ -198,6 +219,24 @@ runtime::Task<Result<Reply>> StreamGroup::Read(Request request, Instant deadline
     co_await runtime::Yield(world_.executor());
     COT_CO_ASSIGN(reply, co_await storage::ReadWithoutBlocking(look));
   }
+  co_return Checked(std::move(reply));
+}
+
+runtime::Task<Result<Reply>> StreamGroup::Fetch(streams::Partition partition, streams::Fetch fetch,
+                                                BufferChain* batches, Instant deadline) {
+  if (!replica().status().leading) co_return Fail(ErrorCode::kNotLeader);
+  const auto look = [&] {
+    batches->Clear();
+    Result<Reply> found = store_.ReadFrom(partition, fetch, *batches);
+    if (!found) group_->replica().OnDamage(found.error());
+    return found;
+  };
+  COT_CO_ASSIGN(Reply reply, co_await storage::ReadWithoutBlocking(look));
+  if (reply.error() != 0) {
+    COT_CO_TRY(co_await replica().ReadBarrier(deadline));  // for the reason given at Read
+    COT_CO_ASSIGN(reply, co_await storage::ReadWithoutBlocking(look));
+  }
+  reply.set_term(replica().status().term.value);
   co_return Checked(std::move(reply));
 }
 
@@ -252,6 +291,22 @@ void StreamGroup::SampleProgress() {
   latest_ = now;
 }
 
+// A tail takes half of what the others leave. Busy shards so converge on equal parts without
+// knowing of each other.
+void StreamGroup::SizeTail() {
+  if (keeps_tail_) {
+    const runtime::MemoryPool& pool = *world_.memory().pool();
+    const std::size_t share = pool.limit() / kTailsShareOfBudget;
+    const std::size_t others =
+        pool.charged(runtime::MemoryConsumer::kStreamTails) - tail_charge_.bytes();
+    const std::size_t left = share - std::min(share, others);
+    store_.tail().SetBytesMax(std::clamp(left / 2, kTailBytesMin, kTailBytes));
+  }
+  // In steps, so that a small append does not write to the counters that all reactors share.
+  const std::size_t bytes = store_.tail().bytes() / kTailBytesMin * kTailBytesMin;
+  if (bytes != tail_charge_.bytes()) tail_charge_.Resize(bytes);
+}
+
 std::vector<NodeId> StreamGroup::Lagging() const {
   const auto is_old = [this](const Progress& one) { return one.at + kLagAllowed <= world_.Now(); };
   LogIndex needed = is_old(newer_) ? newer_.applied : older_.applied;
@@ -290,6 +345,8 @@ runtime::Task<void> StreamGroup::FollowLeadership() {
     const bool new_term = std::exchange(term, replica().status().term) != replica().status().term;
     if (leads != led || (leads && new_term)) {
       store_.KeepTail(leads ? kTailBytes : 0);
+      keeps_tail_ = leads;
+      SizeTail();
       if (!leads) ordered_.clear();
       for (const auto& [partition, watcher] : watchers_) watcher->OnChange();
       led = leads;

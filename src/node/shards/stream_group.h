@@ -11,6 +11,7 @@
 #include "node/shards/leader_calls.h"
 #include "node/shards/model_group.h"
 #include "runtime/jobs.h"
+#include "runtime/memory_pool.h"
 #include "runtime/scope.h"
 #include "runtime/sync.h"
 
@@ -34,6 +35,10 @@ class StreamGroup final : public StreamReplica, public ModelGroup {
 
   // StreamReplica
   runtime::Task<Result<streams::Reply>> Ask(streams::Request request, Instant deadline) override;
+  runtime::Task<Result<streams::Reply>> Append(streams::Partition partition, Buffer batch,
+                                               Instant deadline) override;
+  runtime::Task<Result<streams::Reply>> Fetch(streams::Partition partition, streams::Fetch fetch,
+                                              BufferChain* batches, Instant deadline) override;
   void Watch(const std::string& partition, StreamWatcher& watcher) override;
   void Unwatch(const std::string& partition, StreamWatcher& watcher) override;
   Replica& replica() override { return group_->replica(); }
@@ -48,11 +53,14 @@ class StreamGroup final : public StreamReplica, public ModelGroup {
   runtime::Task<Result<std::string>> OnAsk(std::string body, Instant deadline);
   runtime::Task<Result<std::string>> OnAskForLag();
   void SampleProgress();
+  /// Fits the tail into what the node's other tails leave, and charges it to the budget.
+  void SizeTail();
   /// What a leader answers, in its term.
   runtime::Task<Result<Reply>> Lead(streams::Request request, Term term, Instant deadline);
   runtime::Task<Result<Reply>> Read(streams::Request request, Instant deadline);
-  /// An append of a message that names itself (model/streams/once.h).
-  runtime::Task<Result<Reply>> AppendOnce(streams::Request request, Term term, Instant deadline);
+  /// Before the append of a message that names itself (model/streams/once.h).
+  runtime::Task<Status> ForgetOldName(streams::Partition partition, std::int64_t name, Term term,
+                                      Instant deadline);
   /// To consumers of a queue, once there is something for them (stream_queues.cc).
   runtime::Task<Result<Reply>> Give(streams::Request request, Term term, Instant deadline);
   class Taking;
@@ -91,6 +99,8 @@ class StreamGroup final : public StreamReplica, public ModelGroup {
   const ShardId shard_;
   const LeaderCalls<streams::Request, Reply, streams::Answer> leader_;
   streams::Store store_;
+  bool keeps_tail_ = false;
+  runtime::MemoryCharge tail_charge_;
   std::multimap<std::string, StreamWatcher*, std::less<>> watchers_;
   runtime::Notification streams_changed_;
   runtime::Notification removed_;      // bytes, since the last reclaim

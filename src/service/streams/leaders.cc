@@ -13,14 +13,16 @@ constexpr Duration kFindWithin = 2s;
 
 runtime::Task<Result<streams::Reply>> StreamKeyspaces::AskHere(ShardId shard, Request request,
                                                                Instant deadline) {
-  if (!host_.shards.HasReplica(shard)) {
-    const NodeId leader = PlaceOfShard(shard).leader;
-    co_return Fail(leader == NodeId() ? ErrorCode::kNoLeader : ErrorCode::kNotLeader,
-                   "node " + std::to_string(leader.value) + " does");
-  }
+  if (!host_.shards.HasReplica(shard)) co_return LedElsewhere(shard);
   request.set_passed(true);
   auto reply = co_await Ask(shard, std::move(request), deadline);
   co_return reply;
+}
+
+std::unexpected<Error> StreamKeyspaces::LedElsewhere(ShardId shard) const {
+  const NodeId leader = PlaceOfShard(shard).leader;
+  return Fail(leader == NodeId() ? ErrorCode::kNoLeader : ErrorCode::kNotLeader,
+              "node " + std::to_string(leader.value) + " does");
 }
 
 StreamPlace StreamKeyspaces::PlaceOfShard(ShardId shard) const {

@@ -59,14 +59,48 @@ void AddSettings(const streams::Settings& settings,
 Streams::Extent ExtentFrom(const Reply& reply) {
   return {reply.start(), reply.stable(), reply.end(), Term(reply.term())};
 }
-}  // namespace
 
-Streams::Read StreamKeyspaces::ReadFrom(Reply reply) {
-  Streams::Read read{
-      .batches = std::move(*reply.mutable_batches()), .extent = ExtentFrom(reply), .aborted = {}};
+template <class Bytes>
+Streams::BasicRead<Bytes> ReadWithBatches(const Reply& reply, Bytes batches) {
+  Streams::BasicRead<Bytes> read{
+      .batches = std::move(batches), .extent = ExtentFrom(reply), .aborted = {}};
   for (const streams::Aborted& one : reply.aborted())
     read.aborted.push_back({one.producer(), one.first()});
   return read;
+}
+
+runtime::Task<Result<Streams::SharedRead>> FetchAtReplica(StreamReplica* here,
+                                                          streams::Partition partition,
+                                                          streams::Fetch fetch, Instant deadline) {
+  if (here == nullptr) co_return Fail(ErrorCode::kNotLeader);
+  BufferChain batches;
+  COT_CO_ASSIGN(const Reply reply,
+                co_await here->Fetch(std::move(partition), std::move(fetch), &batches, deadline));
+  co_return ReadWithBatches(reply, std::move(batches));
+}
+
+runtime::Task<Result<Reply>> AppendAtReplica(ShardClient& shards, ShardId shard,
+                                             streams::Partition partition, Buffer batch,
+                                             Instant deadline) {
+  auto append = [shard, partition = std::move(partition), batch = std::move(batch),
+                 deadline](const Directory& directory) mutable {
+    StreamReplica* const here = directory.Local(&Kind::stream, shard);
+    if (here == nullptr) return runtime::Ready<Reply>(Fail(ErrorCode::kNotLeader));
+    return here->Append(std::move(partition), std::move(batch), deadline);
+  };
+  return shards.RunAtReplica<Reply>(shard, deadline, std::move(append));
+}
+
+Request AppendRequestOf(streams::Partition partition, std::string_view batch) {
+  Request request;
+  *request.mutable_partition() = std::move(partition);
+  request.mutable_append()->set_batch(batch.data(), batch.size());
+  return request;
+}
+}  // namespace
+
+Streams::Read StreamKeyspaces::ReadFrom(Reply reply) {
+  return ReadWithBatches(reply, std::move(*reply.mutable_batches()));
 }
 
 StreamKeyspaces::StreamKeyspaces(Host host)
@@ -295,9 +329,9 @@ runtime::Task<Result<std::uint64_t>> StreamKeyspaces::BytesOf(StreamPartition pa
   co_return co_await host_.shards.RunAtReplica<std::uint64_t>(place.shard, deadline, measure);
 }
 
-runtime::Task<Result<Streams::Appended>> StreamKeyspaces::Append(StreamPartition partition,
-                                                                 std::string batch,
-                                                                 Instant deadline) {
+runtime::Task<Result<Streams::Appended>> StreamKeyspaces::AppendShared(StreamPartition partition,
+                                                                       Buffer batch,
+                                                                       Instant deadline) {
   COT_CO_ASSIGN(Place place, Locate(partition));
   const streams::Limits& limits = place.stream->limits;
   if (batch.size() > limits.batch_bytes_max) {
@@ -309,12 +343,17 @@ runtime::Task<Result<Streams::Appended>> StreamKeyspaces::Append(StreamPartition
   if (limits.stamps) {
     COT_CO_TRY(streams::CheckBatch(batch));
     appended.time_ms = static_cast<std::int64_t>(clock::MiddleMs(host_.world.WallNow()));
-    streams::StampBatch(batch, appended.time_ms);
+    std::string stamped(batch.view());
+    streams::StampBatch(stamped, appended.time_ms);
+    batch = Buffer(std::move(stamped));
   }
-  Request request;
-  *request.mutable_partition() = std::move(place.partition);
-  request.mutable_append()->set_batch(std::move(batch));
-  COT_CO_ASSIGN(const Reply reply, co_await Ask(place.shard, std::move(request), deadline));
+  auto append =
+      IsLedHere(place.shard)
+          ? AppendAtReplica(host_.shards, place.shard, std::move(place.partition), std::move(batch),
+                            deadline)
+          : Ask(place.shard, AppendRequestOf(std::move(place.partition), batch), deadline);
+  batch = {};
+  COT_CO_ASSIGN(const Reply reply, co_await std::move(append));
   appended.first = reply.offset();
   appended.log_start = reply.start();
   co_return appended;
@@ -340,18 +379,22 @@ runtime::Task<Result<std::int64_t>> StreamKeyspaces::EndOf(StreamPartition parti
   co_return reply.end();
 }
 
-runtime::Task<Result<Streams::Read>> StreamKeyspaces::Fetch(StreamPartition partition,
-                                                            std::int64_t from, std::size_t bytes,
-                                                            bool committed_only, Instant deadline) {
+runtime::Task<Result<Streams::SharedRead>> StreamKeyspaces::FetchShared(StreamPartition partition,
+                                                                        std::int64_t from,
+                                                                        std::size_t bytes,
+                                                                        bool committed_only,
+                                                                        Instant deadline) {
   COT_CO_ASSIGN(Place place, Locate(partition));
-  Request request;
-  *request.mutable_partition() = std::move(place.partition);
-  streams::Fetch& fetch = *request.mutable_fetch();
+  if (!host_.shards.HasReplica(place.shard)) co_return LedElsewhere(place.shard);
+  streams::Fetch fetch;
   fetch.set_offset(from);
   fetch.set_bytes(bytes);
   fetch.set_committed_only(committed_only);
-  COT_CO_ASSIGN(Reply reply, co_await AskHere(place.shard, std::move(request), deadline));
-  co_return ReadFrom(std::move(reply));
+  auto read = [shard = place.shard, of = std::move(place.partition), fetch,
+               deadline](const Directory& directory) mutable {
+    return FetchAtReplica(directory.Local(&Kind::stream, shard), std::move(of), fetch, deadline);
+  };
+  co_return co_await host_.shards.RunAtReplica<SharedRead>(place.shard, deadline, std::move(read));
 }
 
 runtime::Task<Result<Streams::Timed>> StreamKeyspaces::FindTime(StreamPartition partition,

@@ -75,11 +75,12 @@ class StreamKeyspaces final : public Streams,
   runtime::Task<Result<std::uint64_t>> BytesOf(StreamPartition partition,
                                                Instant deadline) override;
 
-  runtime::Task<Result<Appended>> Append(StreamPartition partition, std::string batch,
-                                         Instant deadline) override;
+  runtime::Task<Result<Appended>> AppendShared(StreamPartition partition, Buffer batch,
+                                               Instant deadline) override;
   runtime::Task<Result<Extent>> ExtentOf(StreamPartition partition, Instant deadline) override;
-  runtime::Task<Result<Read>> Fetch(StreamPartition partition, std::int64_t from, std::size_t bytes,
-                                    bool committed_only, Instant deadline) override;
+  runtime::Task<Result<SharedRead>> FetchShared(StreamPartition partition, std::int64_t from,
+                                                std::size_t bytes, bool committed_only,
+                                                Instant deadline) override;
   runtime::Task<void> AwaitMore(std::vector<std::pair<StreamPartition, std::int64_t>> from,
                                 Instant until) override;
   std::unique_ptr<StreamWatch> NewWatch(StreamWatch::OnChange changed) override;
@@ -195,6 +196,8 @@ class StreamKeyspaces final : public Streams,
   // leaders.cc
   /// Only this node's replica, if it leads.
   runtime::Task<Result<Reply>> AskHere(ShardId shard, Request request, Instant deadline);
+  /// The error of AskHere on a node without a replica.
+  std::unexpected<Error> LedElsewhere(ShardId shard) const;
   StreamPlace PlaceOfShard(ShardId shard) const;
   bool IsLedHere(ShardId shard) const;
   /// Has somebody say who leads a shard that has no replica here.

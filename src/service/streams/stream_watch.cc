@@ -47,8 +47,12 @@ class ReplicaWatches {
 
   runtime::Task<Result<WatchKeys>> Next() {
     while (fired_.empty()) co_await fired_any_.Wait();
+    co_return TakeFired();
+  }
+
+  WatchKeys TakeFired() {
     for (const std::uint64_t key : fired_) watchers_.erase(key);
-    co_return std::exchange(fired_, {});
+    return std::exchange(fired_, {});
   }
 
  private:
@@ -65,7 +69,7 @@ class ReplicaWatches {
     ~Watcher() override {
       if (StreamReplica* const here = owner_.find_(entry_.shard)) here->Unwatch(entry_.name, *this);
     }
-    // The replica is iterating over its watchers, so Next removes this one.
+    // The replica is iterating over its watchers, so TakeFired removes this one.
     void OnChange() override {
       if (!std::exchange(fired_, true)) owner_.Fire(entry_.key);
     }
@@ -124,6 +128,17 @@ class StreamKeyspaces::Watch final : public StreamWatch {
   void Remove(WatchKeys keys) override {
     if (keys.empty()) return;
     for (auto& [reactor, part] : parts_) calls_.Spawn(Update(&part, keys, {}));
+  }
+
+  // Replies keep their order, so the keys that Listen has taken arrive before these.
+  runtime::Task<void> Flush() override {
+    for (auto& [reactor, part] : parts_) {
+      const auto keys = co_await part.Call<WatchKeys>(Instant::max(), [](ReplicaWatches& there) {
+        return runtime::Ready<WatchKeys>(there.TakeFired());
+      });
+      if (!keys) continue;
+      for (const std::uint64_t key : *keys) changed_(key);
+    }
   }
 
  private:

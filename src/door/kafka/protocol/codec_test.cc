@@ -14,12 +14,6 @@
 namespace coterie::door::kafka {
 namespace {
 
-std::string Joined(std::vector<std::string> pieces) {
-  std::string all;
-  for (const std::string& piece : pieces) all += piece;
-  return all;
-}
-
 std::string Unhex(std::string_view text) {
   std::string bytes;
   for (std::size_t i = 0; i + 1 < text.size(); i += 2)
@@ -35,7 +29,7 @@ std::string Recode(int version, std::string_view bytes) {
   if (!Read(in, version, message) || !in.left().empty()) return "";
   Writer out;
   Write(out, version, message);
-  return Joined(std::move(out).Finish()).substr(4);
+  return std::move(out).Finish().ToString().substr(4);
 }
 
 const std::map<std::string, std::function<std::string(int, std::string_view)>>& Messages() {
@@ -88,8 +82,8 @@ TEST(Codec, BoundsWhatAMessageMayClaim) {
   // As many empty texts as there are bytes for.
   Writer out;
   out.Count(Reader::kElementsMax + 1);
-  const std::string many =
-      Joined(std::move(out).Finish()).substr(4) + std::string(2 * Reader::kElementsMax + 2, '\0');
+  const std::string many = std::move(out).Finish().ToString().substr(4) +
+                           std::string(2 * Reader::kElementsMax + 2, '\0');
   EXPECT_EQ(Recode<DescribeGroupsRequest>(0, many), "");
   // Negative lengths where there is no null.
   EXPECT_EQ(Recode<HeartbeatRequest>(0, std::string_view("\xff\xff\0\0\0\1\0\0", 8)), "");
@@ -100,7 +94,7 @@ TEST(Codec, TakesTextsForUtf8) {
   const auto takes = [](std::string_view text) {
     Writer out;
     out.Put(static_cast<std::int16_t>(text.size()));
-    const std::string bytes = Joined(std::move(out).Finish()).substr(4).append(text);
+    const std::string bytes = std::move(out).Finish().ToString().substr(4).append(text);
     Reader in(bytes);
     std::string_view read;
     in.Text(read);
@@ -120,7 +114,7 @@ TEST(Codec, WritesOnlyTextsThatClientsCanRead) {
     Writer out;
     out.set_flexible(flexible);
     out.Text(text);
-    const std::string bytes = Joined(std::move(out).Finish()).substr(4);
+    const std::string bytes = std::move(out).Finish().ToString().substr(4);
     Reader in(bytes);
     in.set_flexible(flexible);
     std::string read;
@@ -145,16 +139,16 @@ TEST(Codec, WritesOnlyTextsThatClientsCanRead) {
 TEST(Codec, SendsRecordsApart) {
   FetchResponse response;
   auto& partition = response.responses.emplace_back().partitions.emplace_back();
-  partition.records.assign(Writer::kPieceMin, 'r');
-  const char* const records = partition.records.data();
+  const Buffer records(std::string(BufferChain::kReferenceBytesMin, 'r'));
+  partition.records.Append(records);
   response.responses[0].partitions.emplace_back();
   Writer out;
   Write(out, 11, response);
-  const std::vector<std::string> pieces = std::move(out).Finish();
-  ASSERT_EQ(pieces.size(), 3u);
-  EXPECT_EQ(pieces[1].data(), records);
-  EXPECT_TRUE(pieces[2].ends_with(std::string(4, '\0')));
-  const std::string all = Joined(pieces);
+  const BufferChain pieces = std::move(out).Finish();
+  ASSERT_EQ(pieces.piece_count(), 3u);
+  EXPECT_EQ(pieces.piece(1).data(), records.data());
+  EXPECT_TRUE(pieces.piece(2).ends_with(std::string(4, '\0')));
+  const std::string all = pieces.ToString();
   Reader in(all);
   std::int32_t length = 0;
   in.Take(length);

@@ -26,6 +26,8 @@ def condition(within, served):
 
 
 def cpp_type(field, owned):
+    if field.type == "records" and owned:
+        return "BufferChain"
     one = PRIMITIVES.get(field.type) or (("std::string" if owned else "std::string_view") if field.type in TEXTS else field.type)
     one = f"std::vector<{one}>" if field.array else one
     return f"std::optional<{one}>" if field.nullable else one
@@ -84,6 +86,8 @@ class Message:
     def read_one(self, field, to, depth):
         if field.type in PRIMITIVES:
             return [f"in.Take({to});"]
+        if field.type == "records" and self.owned:
+            return [f"in.Bytes({to}.inline_bytes());"]
         if field.type in TEXTS:
             return [f"in.{TEXTS[field.type]}({to});"]
         return self.read_fields(field.fields, to, depth)

@@ -8,20 +8,17 @@
 #include <string>
 #include <string_view>
 #include <utility>
-#include <vector>
 
+#include "base/buffer.h"
 #include "door/kafka/protocol/reader.h"
 
 namespace coterie::door::kafka {
 
 /// Puts the fields of one of Kafka's messages into bytes, as Reader takes them, behind the length
-/// of it all. Records are not copied, but for few: they become pieces of their own.
+/// of it all. Large batches stay references.
 class Writer {
  public:
-  /// Records of at least so many bytes are a piece: less is cheaper to copy than to send apart.
-  static constexpr std::size_t kPieceMin = 32u << 10;
-
-  Writer() : out_(sizeof(std::int32_t), '\0') {}
+  Writer() { Put(std::int32_t{0}); }
   void set_flexible(bool flexible) { flexible_ = flexible; }
 
   template <std::integral T>
@@ -30,11 +27,11 @@ class Writer {
     char bytes[sizeof(T)];
     for (std::size_t i = 0; i < sizeof(T); ++i)
       bytes[i] = static_cast<char>(bits >> 8 * (sizeof(T) - 1 - i));
-    out_.append(bytes, sizeof(T));
+    out().append(bytes, sizeof(T));
   }
-  void Put(bool value) { out_ += value ? '\1' : '\0'; }
+  void Put(bool value) { out() += value ? '\1' : '\0'; }
   void Put(double value) { Put(std::bit_cast<std::uint64_t>(value)); }
-  void Put(const Uuid& value) { out_.append(value.begin(), value.end()); }
+  void Put(const Uuid& value) { out().append(value.begin(), value.end()); }
 
   /// Clients cannot parse a text that is too long or not UTF-8, so such a one is cut and repaired.
   void Text(std::string_view text);
@@ -46,14 +43,14 @@ class Writer {
   }
   void Bytes(std::string_view bytes) {
     BytesSize(static_cast<std::int64_t>(bytes.size()));
-    out_ += bytes;
+    out() += bytes;
   }
   template <class T>
   void Bytes(const std::optional<T>& bytes, bool nullable) {
     if (!bytes && nullable) return BytesSize(-1);
     Bytes(bytes ? std::string_view(*bytes) : std::string_view());
   }
-  void Records(std::string records);
+  void Records(BufferChain records);
 
   /// Of the elements of an array that follow.
   void Count(std::size_t count, bool null = false) {
@@ -63,11 +60,11 @@ class Writer {
   void Tags(std::uint32_t count) {
     if (flexible_) Varint(count);
   }
-  /// What is written during its life is the tagged field.
+  /// What is written during its life is the tagged field, which cannot have records.
   class Tag {
    public:
     Tag(Writer& writer, std::uint32_t tag)
-        : writer_(writer), tag_(tag), before_(std::exchange(writer.out_, {})) {}
+        : writer_(writer), tag_(tag), before_(std::exchange(writer.out(), {})) {}
     Tag(const Tag&) = delete;
     ~Tag();
 
@@ -77,10 +74,11 @@ class Writer {
     std::string before_;
   };
 
-  /// The message with its length before it, in pieces that follow each other.
-  std::vector<std::string> Finish() &&;
+  /// The message with its length before it.
+  BufferChain Finish() &&;
 
  private:
+  std::string& out() { return message_.inline_bytes(); }
   void Varint(std::uint32_t value);
   void TextSize(std::int64_t size) {
     flexible_ ? Varint(static_cast<std::uint32_t>(size + 1)) : Put(static_cast<std::int16_t>(size));
@@ -89,8 +87,7 @@ class Writer {
     flexible_ ? Varint(static_cast<std::uint32_t>(size + 1)) : Put(static_cast<std::int32_t>(size));
   }
 
-  std::vector<std::string> pieces_;  // before out_
-  std::string out_;
+  BufferChain message_;
   bool flexible_ = false;
 };
 

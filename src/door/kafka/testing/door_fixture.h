@@ -73,7 +73,7 @@ class DoorTest : public testing::Test {
     const auto& partition = response->responses.at(0).partitions.at(0);
     if (partition.error_code != 0) return std::string(NameOf(KafkaError(partition.error_code)));
     std::string values;
-    for (std::string_view left = partition.records; !left.empty();) {
+    for (std::string_view left = partition.records.inline_bytes(); !left.empty();) {
       const auto head = streams::ReadHead(left);
       if (!head) return "(damaged)";
       streams::RecordReader records(left);

@@ -51,9 +51,7 @@ class KafkaClient {
       out.Tags(0);
     }
     kafka::Write(out, version, request);
-    std::string all;
-    for (const std::string& piece : std::move(out).Finish()) all += piece;
-    Send(std::move(all));
+    Send(std::move(out).Finish().ToString());
   }
   void Send(std::string bytes) { scope_.Spawn(Write(std::move(bytes))); }
   void Run(Duration duration = 100ms) { world_.executor().RunFor(duration); }

@@ -107,7 +107,8 @@ class MemoryStreams final : public node::Streams {
     co_return bytes;
   }
 
-  Task<Result<Appended>> Append(node::StreamPartition name, std::string batch, Instant) override {
+  Task<Result<Appended>> AppendShared(node::StreamPartition name, Buffer bytes, Instant) override {
+    std::string batch(bytes.view());
     const auto head = streams::CheckBatch(batch);
     if (fails) co_return std::unexpected(*fails);
     if (!refuses.empty()) {
@@ -141,13 +142,13 @@ class MemoryStreams final : public node::Streams {
     if (partition == nullptr) co_return Fail(ErrorCode::kNoStream, name.stream);
     co_return ExtentOf(*partition);
   }
-  Task<Result<Read>> Fetch(node::StreamPartition name, std::int64_t from, std::size_t bytes,
-                           bool committed_only, Instant) override {
+  Task<Result<SharedRead>> FetchShared(node::StreamPartition name, std::int64_t from,
+                                       std::size_t bytes, bool committed_only, Instant) override {
     ++fetches;
     if (fails) co_return std::unexpected(*fails);
     Partition* const partition = PartitionOf(name);
     if (partition == nullptr) co_return Fail(ErrorCode::kNoStream, name.stream);
-    Read read{.extent = ExtentOf(*partition)};
+    SharedRead read{.extent = ExtentOf(*partition)};
     if (from < partition->start || from > partition->end)
       co_return Fail(ErrorCode::kOffsetOutOfRange, name.stream);
     auto batch = partition->batches.upper_bound(from);
@@ -157,7 +158,7 @@ class MemoryStreams final : public node::Streams {
       const auto head = streams::ReadHead(batch->second);
       if (head->next() <= from) continue;
       if (!read.batches.empty() && read.batches.size() + batch->second.size() > bytes) break;
-      read.batches += batch->second;
+      read.batches.Append(batch->second);
     }
     co_return read;
   }
@@ -272,19 +273,22 @@ class MemoryStreams final : public node::Streams {
     void Remove(std::vector<std::uint64_t> keys) override {
       for (const std::uint64_t key : keys) entries_.erase(key);
     }
+    Task<void> Flush() override {
+      std::erase_if(entries_, [this](const auto& one) {
+        const Partition* const partition = streams_.PartitionOf(one.second.partition);
+        const bool differs =
+            partition != nullptr && streams_.ExtentOf(*partition) != one.second.seen;
+        if (differs) changed_(one.first);
+        return differs;
+      });
+      co_return;
+    }
 
    private:
     Task<void> Run() {
       for (;;) {
         co_await streams_.changed_.Wait();
-        std::erase_if(entries_, [this](const auto& one) {
-          const Partition* const partition = streams_.PartitionOf(one.second.partition);
-          const Extent& seen = one.second.seen;
-          const bool differs = partition != nullptr &&
-                               (partition->end != seen.end || streams_.place_.epoch != seen.epoch);
-          if (differs) changed_(one.first);
-          return differs;
-        });
+        co_await Flush();
       }
     }
     MemoryStreams& streams_;
