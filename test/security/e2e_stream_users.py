@@ -23,7 +23,7 @@ def ask(sock, api, version, **fields):
 
 def users_are_limited_and_checked(demo):
     node = Node(demo)
-    create(node, "private").leader("private")
+    create(node, "private", 8).leader("private")
     for user in ("root", "alice"):
         words = ("user", "add", user, "--new-password-file", "-")
         wait_for(f"{user} is added", lambda words=words: demo.coterie(*words, stdin="pass\n").code == 0)
@@ -43,8 +43,14 @@ def users_are_limited_and_checked(demo):
         session = Session(sock := wait_for("alice logs in", log_in))
         claim(session.fetch(topics=wanted("private", [0]))[0]["error_code"] == "NONE", "she may read")
         claim(session.fetch() == {}, "her session is idle")
+
+        def errors_without_session():
+            return {one["error_code"] for one in ask(sock, "Fetch", 12, topics=wanted("private", range(8)))["responses"][0]["partitions"]}
+
+        wait_for("her connection watches all partitions", lambda: errors_without_session() == {"NONE"})
         administer("revoke", "alice", "read", "streams")
         claim(wait_for("it has news", session.fetch)[0]["error_code"] == "TOPIC_AUTHORIZATION_FAILED", "it reports the lost permission")
+        claim(errors_without_session() == {"TOPIC_AUTHORIZATION_FAILED"}, "so does a fetch without a session")
         administer("grant", "alice", "read", "streams")
         wait_for("it recovers", lambda: session.fetch()[0]["error_code"] == "NONE")
 

@@ -59,6 +59,27 @@ TEST(Records, AreRefusedWithAnyByteChanged) {
   EXPECT_FALSE(CheckBatch(good.substr(0, good.size() - 1)).has_value());
 }
 
+// The lengths and the time deltas take one, two and more bytes.
+TEST(Records, AreSummarized) {
+  const std::string value(10'000, 'v');
+  const std::vector<NewRecord> records = {{.key = "k", .value = value, .time_ms = 100'000},
+                                          {.key = "k", .time_ms = kNoTimestamp},
+                                          {.key = "k", .time_ms = 99'000},
+                                          {.key = "k", .time_ms = 100'063}};
+  const std::string batch = MakeBatch(records);
+  const auto summary = SummarizeRecords(batch);
+  ASSERT_TRUE(summary.has_value());
+  EXPECT_EQ(summary->oldest_ms, 99'000);
+  EXPECT_EQ(summary->newest_ms, 100'063);
+  EXPECT_FALSE(summary->lacks_key);
+  EXPECT_TRUE(SummarizeRecords(TwoRecords())->lacks_key);
+  const std::string body = batch.substr(kBatchHeadBytes);
+  EXPECT_FALSE(SummarizeRecords(WithRecords(batch, body, 3, 0)));
+  EXPECT_FALSE(SummarizeRecords(WithRecords(batch, body + body, 8, 0)));
+  EXPECT_FALSE(SummarizeRecords(WithRecords(batch, body + "\x80", 4, 0)));
+  EXPECT_FALSE(SummarizeRecords(WithRecords(batch, body.substr(0, body.size() - 1), 4, 0)));
+}
+
 TEST(Records, KeepTheirSumWhenTheyAreStamped) {
   std::string batch = TwoRecords();
   StampBatch(batch, 5000);
