@@ -72,8 +72,9 @@ Task<Status> Rewrite::Replace() {
   COT_CO_TRY(co_await disk_.raw().Rename(CopyPathOf(path_), path_));
   if (COT_ENCRYPTION_MUTANT(kSkipsDirectorySync)) co_return Ok();
   const Status synced = co_await disk_.raw().SyncDir(DirectoryOf(path_));
-  // The log would acknowledge writes to a file that a power failure may take back.
-  if (!synced && copy_->cipher->header().mode == CipherMode::kSectors) {
+  // The log, or a segment file of streams, would rely on writes that a power failure may take back.
+  if (!synced &&
+      (copy_->cipher->header().mode == CipherMode::kSectors || path_.ends_with(".seg"))) {
     disk_.world().Crash(Describe(synced.error()));
   }
   co_return synced;

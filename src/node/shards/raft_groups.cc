@@ -36,7 +36,7 @@ namespace {
 constexpr std::size_t kHandOversAtOnce = 256;
 constexpr Duration kSpaceOpenPoll = 10ms;
 constexpr std::size_t kTakenOverBytes = 256u << 10;  // in one turn
-constexpr std::size_t kPendingBatchBytesMin = 4u << 20;
+constexpr std::size_t kPendingBatchBytesMin = 8u << 20;
 
 /// Terms of a group that began anew in epoch E lie above E << 32: so whatever is left somewhere of
 /// the one that was lost is told from it. 0: it never began anew.

@@ -163,7 +163,7 @@ Task<Status> ReactorBalancer::Copy(ShardId shard, Export* source, Import* target
   for (bool last = false; !last;) {
     COT_CO_ASSIGN(storage::SnapshotChunk chunk,
                   co_await source->Call<storage::SnapshotChunk>(
-                      kNoDeadline, [](auto& at) { return Ready(at.NextChunk()); }));
+                      kNoDeadline, [](auto& at) { return at.NextChunk(); }));
     last = chunk.last;
     const std::uint64_t bytes = chunk.bytes.size();
     auto write = [chunk = std::move(chunk)](auto& at) mutable {

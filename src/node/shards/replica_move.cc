@@ -6,6 +6,7 @@
 #include "node/host/disk_watch.h"
 #include "node/host/mutants.h"
 #include "node/shards/kv_group.h"
+#include "storage/nonblocking_read.h"
 #include "storage/write_stall.h"
 
 namespace coterie::node {
@@ -47,9 +48,15 @@ Status ReplicaExport::Begin() {
   return Ok();
 }
 
-Result<storage::SnapshotChunk> ReplicaExport::NextChunk() {
-  if (!IsCurrent()) return Fail(ErrorCode::kNotReplica);
-  return reader_->NextChunk();
+Task<Result<storage::SnapshotChunk>> ReplicaExport::NextChunk() {
+  const auto read = [this]() -> Result<storage::SnapshotChunk> {
+    if (!IsCurrent()) return Fail(ErrorCode::kNotReplica);
+    reader_->Seek(cursor_);
+    return reader_->NextChunk();
+  };
+  auto chunk = co_await storage::ReadWithoutBlocking(read);
+  if (chunk) cursor_ = chunk->cursor;
+  co_return chunk;
 }
 
 // Whoever else holds the engine, such as a backup, would lose its replica.

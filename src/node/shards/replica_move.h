@@ -31,7 +31,7 @@ class ReplicaExport {
   Status Begin();
   /// Of the state, about. Requires: Begin.
   std::uint64_t bytes() const { return engine_ == nullptr ? 0 : engine_->ApproximateBytes({}, {}); }
-  Result<storage::SnapshotChunk> NextChunk();
+  runtime::Task<Result<storage::SnapshotChunk>> NextChunk();
   /// Waits for the proposals under way, and stops the replica for good. Requires: its requests are
   /// held. After an error it still serves.
   runtime::Task<Result<MovedReplica>> Stop();
@@ -51,6 +51,7 @@ class ReplicaExport {
   LogIndex applied_;
   std::shared_ptr<storage::Engine> engine_;
   std::optional<storage::SnapshotReader> reader_;
+  std::string cursor_;           // of the last chunk
   std::shared_ptr<void> calls_;  // from other nodes, which were under way when it stopped
 };
 

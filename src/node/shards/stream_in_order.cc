@@ -12,6 +12,7 @@
 #include "model/streams/records.h"
 #include "node/shards/stream_consumers.h"
 #include "node/shards/stream_group.h"
+#include "storage/nonblocking_read.h"
 
 namespace coterie::node {
 
@@ -98,7 +99,8 @@ runtime::Task<Status> StreamGroup::Learn(std::shared_ptr<Ordered> queue, Request
     Reply page;
     for (std::size_t i = at; i < std::min(offsets.size(), at + kTakenAtOnce); ++i)
       page.add_given()->set_offset(offsets[i]);
-    const Result<int> filled = store_.FillRecords(partition, page);
+    const Result<int> filled =
+        co_await storage::ReadWithoutBlocking([&] { return store_.FillRecords(partition, page); });
     if (!filled) {
       group_->replica().OnDamage(filled.error());
       co_return std::unexpected(filled.error());
@@ -204,7 +206,8 @@ runtime::Task<Result<Reply>> StreamGroup::HandOut(std::shared_ptr<Ordered> queue
     one.set_deliveries(delivery->count);
   }
   if (reply.given().empty()) co_return reply;
-  const Result<int> filled = store_.FillRecords(partition, reply);
+  const Result<int> filled =
+      co_await storage::ReadWithoutBlocking([&] { return store_.FillRecords(partition, reply); });
   if (!filled) {
     group_->replica().OnDamage(filled.error());
     co_return std::unexpected(filled.error());

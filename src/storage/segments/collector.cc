@@ -34,8 +34,9 @@ runtime::Task<void> Collector::Run(std::set<std::uint64_t> orphans) {
   unflushed_ = retired_.size();
   for (;;) {
     Status done = co_await RemoveRetired();
-    while (!pass_wanted_ && retired_.empty()) co_await woken_.Wait();
+    while (!pass_wanted_ && !spared_garbage_ && retired_.empty()) co_await woken_.Wait();
     co_await runtime::Sleep(world_.executor(), std::chrono::milliseconds(kPassPauseMs.value()));
+    if (spared_garbage_ && IsDiskFull()) pass_wanted_ = true;
     if (done && std::exchange(pass_wanted_, false)) done = co_await Pass();
     if (done) continue;
     const Error& error = done.error();
@@ -52,6 +53,7 @@ runtime::Task<Status> Collector::Pass() {
   // A value that died while it was being synced is in no file's index yet.
   if (engine_.syncing_ != nullptr) COT_CO_TRY(co_await engine_.Commit());
   const std::vector<std::uint64_t> files = engine_.FileNumbers();
+  spared_garbage_ = false;
   if (files.empty()) co_return Ok();
   runtime::Job job(
       world_,
@@ -66,7 +68,8 @@ runtime::Task<Status> Collector::Pass() {
       if (live > 0 || unflushed_ >= kFilesPerFlush) COT_CO_TRY(co_await RemoveRetired());
     } else {
       if (unflushed_ > 0) COT_CO_TRY(co_await RemoveRetired());
-      co_await runtime::Sleep(world_.executor(), kPauseAfterSampling);
+      co_await runtime::Sleep(world_.executor(),
+                              IsDiskFull() ? kPauseAfterSampling / 10 : kPauseAfterSampling);
     }
   }
   co_return Ok();
@@ -97,12 +100,43 @@ Result<int> Collector::CountLiveSamples(std::uint64_t file) const {
 
 bool Collector::ShouldCollect(std::uint64_t file, int live) {
   if (live <= 1) return true;
-  if (world_.conditions().Holds(ConditionKind::kDiskFull)) return live <= kSamples * 7 / 8;
+  if (live > kSamples * 7 / 8) return false;
+  if (IsDiskFull()) return true;
+  spared_garbage_ = true;
   if (live > kSamples / 2) return false;
   Candidate& candidate = candidates_[file];
-  if (candidate.live != live) candidate = {live, world_.Now()};
+  if (candidate.live == 0 || live < candidate.live) candidate = {live, world_.Now()};
   pass_wanted_ = true;
   return world_.Now() - candidate.since >= std::chrono::milliseconds(kRewriteDelayMs.value());
+}
+
+runtime::Task<Result<IndexBlock>> Collector::BlockFrom(std::uint64_t file,
+                                                       std::uint64_t offset) const {
+  const auto find = [&] {
+    return engine_.FindBlock(file, offset, SegmentEngine::Search::kAtOrAfter);
+  };
+  COT_CO_ASSIGN(IndexBlock block, co_await ReadWithoutBlocking(find));
+  if (block.empty()) co_return Fail(ErrorCode::kCorruptState, "segment index");
+  co_return block;
+}
+
+// A rewrite that ran out of space would hold up the deletions behind it, so it may take half.
+runtime::Task<Result<bool>> Collector::HasSpaceToRewrite(std::uint64_t file) const {
+  COT_CO_ASSIGN(const runtime::DiskSpace space, co_await world_.disk().Space(engine_.dir_));
+  const std::uint64_t size = engine_.segments_->at(file)->size;
+  const std::uint64_t room = space.free / 2;
+  std::uint64_t live = 0;
+  for (std::uint64_t offset = 0; live <= room && live + size > room + offset;) {
+    COT_CO_ASSIGN(const IndexBlock block, co_await BlockFrom(file, offset));
+    for (const IndexEntry& entry : block) {
+      const auto find = [&] { return FindLive(entry); };
+      COT_CO_ASSIGN(const auto value, co_await ReadWithoutBlocking(find));
+      if (value) live += entry.extent.size;
+    }
+    offset = block.back().extent.end();
+    co_await runtime::Sleep(world_.executor(), 1ms);
+  }
+  co_return live <= room;
 }
 
 Result<Collector::LiveValues> Collector::ReadLive(const IndexBlock& block) const {
@@ -124,25 +158,18 @@ runtime::Task<Status> Collector::Collect(std::uint64_t file, runtime::Job* job,
                                          std::size_t files_left) {
   engine_.writer_.Seal(file);
   COT_CO_TRY(co_await engine_.Commit());  // its index is complete afterwards
+  COT_CO_ASSIGN(const bool fits, co_await HasSpaceToRewrite(file));
+  if (!fits) {
+    pass_wanted_ = true;
+    co_return Ok();
+  }
   const std::uint64_t size = engine_.segments_->at(file)->size;
-  COT_CO_ASSIGN(const runtime::DiskSpace space, co_await world_.disk().Space(engine_.dir_));
-  std::uint64_t moved = 0;
   for (std::uint64_t offset = 0; offset < size;) {
-    const auto find = [&] {
-      return engine_.FindBlock(file, offset, SegmentEngine::Search::kAtOrAfter);
-    };
-    COT_CO_ASSIGN(const IndexBlock block, co_await ReadWithoutBlocking(find));
-    if (block.empty()) co_return Fail(ErrorCode::kCorruptState, "segment index");
+    COT_CO_ASSIGN(const IndexBlock block, co_await BlockFrom(file, offset));
     // Nothing suspends between this read and the write, so that revives no deleted value.
     const auto read = [&] { return ReadLive(block); };
     COT_CO_ASSIGN(LiveValues live, co_await ReadWithoutBlocking(read));
     if (live.bytes > 0) {
-      // A rewrite that ran out of space would hold up the deletions behind it.
-      if (moved == 0 && space.free < size - offset) {
-        pass_wanted_ = true;
-        co_return Ok();
-      }
-      moved += live.bytes;
       COT_CO_TRY(engine_.WriteShared(std::move(live.batch), std::move(live.rests)));
       world_.metrics().counter(Metric::kSegmentRewritten).Add(live.bytes);
       if (engine_.IsCommitDue()) COT_CO_TRY(co_await engine_.Commit());

@@ -23,7 +23,7 @@ class Collector {
   void Wake();
 
  private:
-  /// A partly dead file that has had the same number of live samples since some time.
+  /// A partly dead file whose number of live samples has not fallen since some time.
   struct Candidate {
     int live = 0;
     Instant since;
@@ -39,6 +39,9 @@ class Collector {
   Result<std::optional<Value>> FindLive(const IndexEntry& entry) const;
   Result<int> CountLiveSamples(std::uint64_t file) const;
   bool ShouldCollect(std::uint64_t file, int live);
+  runtime::Task<Result<IndexBlock>> BlockFrom(std::uint64_t file, std::uint64_t offset) const;
+  runtime::Task<Result<bool>> HasSpaceToRewrite(std::uint64_t file) const;
+  bool IsDiskFull() const { return world_.conditions().Holds(ConditionKind::kDiskFull); }
   Result<LiveValues> ReadLive(const IndexBlock& block) const;
   /// Writes the live values again and retires the file, if there is space for them.
   runtime::Task<Status> Collect(std::uint64_t file, runtime::Job* job, std::size_t files_left);
@@ -47,6 +50,7 @@ class Collector {
   SegmentEngine& engine_;
   runtime::World& world_;
   bool pass_wanted_ = true;
+  bool spared_garbage_ = false;  // the last pass has left a file that a full disk would not keep
   runtime::Notification woken_;
   std::map<std::uint64_t, Candidate> candidates_;
   /// Files to which only views and the durable state may still point.

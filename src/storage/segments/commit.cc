@@ -15,6 +15,7 @@ constexpr Knob kCommitDelayMs("storage.segment_commit_ms", 1000, 20);
 constexpr std::size_t kCommitBytes = 8u << 20;
 /// The inner engine takes them in one event-loop iteration.
 constexpr std::size_t kCommitRecords = 2048;
+constexpr std::size_t kStallRecords = 8 * kCommitRecords;
 
 }  // namespace
 
@@ -77,12 +78,13 @@ runtime::Task<Status> SegmentEngine::Commit() {
 }
 
 void SegmentEngine::UpdateStall() {
-  // After a failure, writers must get its error and not wait.
-  const std::size_t limits = health_ ? PendingBytes() / options_.pending_bytes_max : 0;
-  if (limits > 0 && pressure_.stall() == WriteStall::kNone) ++stalls_;
-  pressure_.SetStall(limits == 0   ? WriteStall::kNone
-                     : limits == 1 ? WriteStall::kDelay
-                                   : WriteStall::kStop);
+  WriteStall stall = WriteStall::kNone;
+  const bool many = open_ != nullptr && open_->records() >= kStallRecords;
+  if (many || PendingBytes() >= options_.pending_bytes_max) stall = WriteStall::kDelay;
+  if (PendingBytes() >= 2 * options_.pending_bytes_max) stall = WriteStall::kStop;
+  if (!health_) stall = WriteStall::kNone;  // writers must get the error, and not wait
+  if (stall != WriteStall::kNone && pressure_.stall() == WriteStall::kNone) ++stalls_;
+  pressure_.SetStall(stall);
 }
 
 }  // namespace coterie::storage::segments

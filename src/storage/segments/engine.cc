@@ -77,7 +77,7 @@ SegmentEngine::SegmentEngine(runtime::World& world, std::unique_ptr<Engine> inne
       work_(world.executor()),
       progress_(world.executor()),
       pressure_(world),
-      reader_(world, dir_, std::min(kReadCacheBytesMax.value(), options_.pending_bytes_max / 2)),
+      reader_(world, dir_, std::min(kReadCacheBytesMax.value(), options_.pending_bytes_max / 4)),
       writer_(world, dir_, last_file, kSegmentBytes.value()),
       collector_(std::make_unique<Collector>(*this)),
       metrics_(world.metrics().AddSource([this](MetricSamples& out) {

@@ -161,6 +161,26 @@ TEST_F(SegmentFiles, AreReclaimed) {
   EXPECT_EQ(Count(Metric::kSegmentRewritten), 16 * kRestBytes);
 }
 
+// Claim: a disk that becomes full has sparse files rewritten, if there is space for their live
+// values.
+TEST_F(SegmentFiles, ShrinkOnAFullDisk) {
+  Put(0, 64);
+  Flush();
+  Delete(0, 16);
+  sim.RunFor(60s);
+  world().Raise(ConditionKind::kDiskFull, "e", "below the reserve");
+  sim.RunFor(10s);
+  EXPECT_EQ(Count(Metric::kSegmentRewritten), 48 * kRestBytes);
+  sim.SetDisk(node, {.capacity_bytes = sim.disk(node).UsedBytes() + 8 * kValueBytes});
+  Delete(32, 64);
+  sim.RunFor(10s);
+  EXPECT_EQ(Count(Metric::kSegmentRewritten), 48 * kRestBytes);
+  Delete(18, 32);
+  sim.RunFor(10s);
+  EXPECT_LT(sim.disk(node).UsedBytes(), 3 * kValueBytes);
+  EXPECT_TRUE(Has(16) && Has(17));
+}
+
 // Claim: a start removes a file whose pointers were never flushed.
 TEST_F(SegmentFiles, LeaveNoOrphans) {
   Put(0, 4);

@@ -2,6 +2,7 @@
 
 #include <fmt/format.h>
 
+#include <algorithm>
 #include <span>
 #include <utility>
 
@@ -17,6 +18,8 @@ using Extents = std::span<const Extent>;
 constexpr std::size_t kReadThreads = 2;
 constexpr std::size_t kGatheredBytesMax = 2u << 20;
 constexpr std::size_t kPlacesBetweenSweeps = 1024;
+constexpr Duration kReopenPause = 100ms;
+constexpr std::size_t kSequentialRunBytesMin = 128u << 10;
 
 /// Splits `extents` between all neighbors for which `joined` is false.
 std::vector<Extents> SplitExtents(Extents extents, bool (*joined)(const Extent&, const Extent&)) {
@@ -58,6 +61,9 @@ Status ReadFromFile(const runtime::FileOpener& opener, const std::string& path, 
       }
     }
   }
+  // The kernel does not see a sequential reader in a file that is opened for each read.
+  const std::size_t last = BytesOfRun(runs.back());
+  if (last >= kSequentialRunBytesMin) file->WillRead(extents.back().end(), last);
   return Ok();
 }
 
@@ -72,6 +78,8 @@ Loaded ReadExtents(const runtime::FileOpener& opener, const std::string& dir, Ex
     if (read) continue;
     if (read.error().code == ErrorCode::kNotFound) {
       read = Fail(ErrorCode::kCorruptState, path + " is missing");
+    } else if (read.error().code == ErrorCode::kEncryptionKey) {
+      read.error().code = ErrorCode::kCorruptState;  // a node never drops a key that it has used
     }
     out.resize(end, std::unexpected(read.error()));
   }
@@ -158,8 +166,14 @@ runtime::Task<Loaded> Reader::Load(std::vector<Extent> extents) {
                                 extents = std::move(extents)] {
     *loaded = ReadExtents(opener, dir, extents);
   };
-  co_await world_.Offload(std::move(work));
-  co_return std::move(*loaded);
+  const auto lacks_descriptor = [](const Result<Buffer>& result) {
+    return !result && result.error().code == ErrorCode::kNoDescriptors;
+  };
+  for (;;) {
+    co_await world_.Offload(work);
+    if (std::ranges::none_of(*loaded, lacks_descriptor)) co_return std::move(*loaded);
+    co_await runtime::Sleep(world_.executor(), kReopenPause);
+  }
 }
 
 void Reader::OnLoaded(FetchPtr fetch) {

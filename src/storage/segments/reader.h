@@ -25,7 +25,8 @@ class Reader {
   /// Follows nonblocking_read.h. The misses of one attempt are fetched together. The file must
   /// exist during the call. Errors: kCorruptState and kIo, which raise kStateDamaged.
   Result<Buffer> Read(const Extent& extent);
-  /// Reads from the files, off the reactor, with one result for each extent. It raises nothing.
+  /// Reads from the files, off the reactor, with one result for each extent. It waits for
+  /// descriptors, and raises nothing.
   runtime::Task<std::vector<Result<Buffer>>> Load(std::vector<Extent> extents);
 
  private:
