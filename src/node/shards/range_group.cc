@@ -9,6 +9,7 @@
 #include "node/host/node_clock.h"
 #include "node/kind/feeds.h"
 #include "node/ordered/forward.h"
+#include "node/ordered/proposals.h"
 #include "storage/nonblocking_read.h"
 #include "storage/write_stall.h"
 #include "txn/departures.h"
@@ -72,8 +73,10 @@ Duration LockPatienceOf(const txn::Request& request) {
 clock::HybridTime LastClockIn(const storage::WalShard& log) {
   txn::Request command;
   for (auto entry = log.entries.rbegin(); entry != log.entries.rend(); ++entry) {
-    if (entry->kind == std::to_underlying(raft::EntryKind::kCommand) &&
-        command.ParseFromString(entry->payload) && command.clock() != 0) {
+    const auto split = Split(entry->payload);
+    if (entry->kind != std::to_underlying(raft::EntryKind::kCommand) || !split) continue;
+    if (command.ParseFromArray(split->command.data(), static_cast<int>(split->command.size())) &&
+        command.clock() != 0) {
       return clock::HybridTime(command.clock());
     }
   }

@@ -360,6 +360,34 @@ NodeId NodeWithout(const placement::Shard& shard) {
   return id;
 }
 
+Task<Status> CommitAndNoteTime(Node* node, Transactions* transactions, clock::HybridTime* at) {
+  COT_CO_ASSIGN(const auto writer, BeginInBank(node, transactions, txn::Isolation::kReadCommitted));
+  *at = writer->at();
+  COT_CO_TRY(writer->Put("q1", "logged"));
+  co_return co_await writer->Commit();
+}
+
+// A node that restarts alone neither applies the end of its log nor hears another's clock.
+TEST_F(SnapshotRoundsSim, FindACommitsTimeInTheLogsOfARestartedMajority) {
+  testing::NodeCluster& nodes = cluster_.nodes();
+  const placement::Shard shard = nodes.node(NodeId(1))->control().map()->Find("bank")->shards[2];
+  rest_ = Duration::zero();
+  clock::HybridTime at;
+  ASSERT_TRUE(Do(NodeId(1), [&at](Node& node, Transactions& transactions) {
+    return CommitAndNoteTime(&node, &transactions, &at);
+  }));
+  ASSERT_GT(at.value, 0U);
+  for (std::uint64_t id = 1; id <= RangeCluster::kNodes; ++id) nodes.Kill(NodeId(id));
+  int knowing = 0;
+  for (const placement::ShardReplica& replica : shard.replicas) {
+    nodes.Start(replica.node);
+    ASSERT_TRUE(nodes.RunUntil([&] { return nodes.node(replica.node) != nullptr; }));
+    knowing += nodes.node(replica.node)->group_host().clock->latest() >= at ? 1 : 0;
+    nodes.Kill(replica.node);
+  }
+  EXPECT_GE(knowing, 2);
+}
+
 Task<Status> StreamBesideOutage(Node* node, Transactions* transactions) {
   COT_CO_ASSIGN(const auto writer, BeginInBank(node, transactions, txn::Isolation::kReadCommitted));
   COT_CO_TRY(writer->Put("q3", "streamed"));
