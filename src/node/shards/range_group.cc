@@ -389,12 +389,10 @@ runtime::Task<Result<txn::Reply>> RangeGroup::Propose(Decision decision, Term te
                                                       Instant deadline) {
   const auto proposal = std::make_shared<Proposal>(world_.executor());
   const runtime::Waits* const waits = co_await runtime::CurrentWaits();
-  // With room for the header of its log entry, a large command is not copied to twice its size.
-  constexpr std::size_t kHeaderRoom = 32;
-  const std::size_t bytes = decision.command.ByteSizeLong();
-  std::string command(bytes + kHeaderRoom, '\0');
-  command.resize(bytes);
-  decision.command.SerializeWithCachedSizesToArray(reinterpret_cast<std::uint8_t*>(command.data()));
+  MutableBuffer command;
+  command.Resize(kProposalHeaderBytes + decision.command.ByteSizeLong());
+  decision.command.SerializeWithCachedSizesToArray(
+      reinterpret_cast<std::uint8_t*>(command.data() + kProposalHeaderBytes));
   decision.command.clear_ingest();  // the log can reuse the buffer of its block
   scope_.Spawn(runtime::Traced(runtime::TraceContextOf(waits),
                                Settle(std::move(command), term, decision.write, proposal)));
@@ -405,7 +403,7 @@ runtime::Task<Result<txn::Reply>> RangeGroup::Propose(Decision decision, Term te
 
 /// Sees a proposal through, whether or not its request still waits: until then nobody may read past
 /// it.
-runtime::Task<void> RangeGroup::Settle(std::string command, Term term, std::uint64_t write,
+runtime::Task<void> RangeGroup::Settle(MutableBuffer command, Term term, std::uint64_t write,
                                        std::shared_ptr<Proposal> proposal) {
   struct Ending {  // also when this replica leaves the node meanwhile
     ~Ending() { reply.Set(FailUnknown(ErrorCode::kStopped, "the replica has left this node")); }

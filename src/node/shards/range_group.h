@@ -156,7 +156,8 @@ class RangeGroup final : public RangeReplica, public ModelGroup {
   /// The log of the right side's group begins behind that state.
   static void CompleteRightSide(const txn::Split& split, storage::Batch& batch);
   runtime::Task<Result<txn::Reply>> Propose(Decision decision, Term term, Instant deadline);
-  runtime::Task<void> Settle(std::string command, Term term, std::uint64_t write,
+  /// `command` has headroom, as RaftReplica::ProposeInTerm takes it.
+  runtime::Task<void> Settle(MutableBuffer command, Term term, std::uint64_t write,
                              std::shared_ptr<Proposal> proposal);
   /// Whether it leads in `term`, and is ready to decide as its leader.
   bool Leads(Term term);
