@@ -177,12 +177,6 @@ Task<Result<std::string>> ReadContent(HandlePtr handle, std::uint64_t offset, st
   co_return co_await stored->Read(offset, size);
 }
 
-Task<Result<MutableBuffer>> ReadContentInto(HandlePtr handle, std::uint64_t offset,
-                                            std::size_t size, MutableBuffer into) {
-  COT_CO_ASSIGN(const StoredPtr stored, co_await ReadableFile(handle.get()));
-  co_return co_await stored->ReadInto(offset, size, std::move(into));
-}
-
 Task<Result<std::uint64_t>> SizeOfContent(HandlePtr handle) {
   COT_CO_ASSIGN(const StoredPtr stored, co_await ReadableFile(handle.get()));
   co_return co_await stored->Size();
@@ -200,10 +194,6 @@ class EncryptedFile final : public runtime::File {
 
   Task<Result<std::string>> Read(std::uint64_t offset, std::size_t size) override {
     return ReadContent(handle_, offset, size);
-  }
-  Task<Result<MutableBuffer>> ReadInto(std::uint64_t offset, std::size_t size,
-                                       MutableBuffer into) override {
-    return ReadContentInto(handle_, offset, size, std::move(into));
   }
   Task<Status> Write(std::uint64_t offset, std::string data) override {
     return WriteChain(offset, BufferChain(std::move(data)));

@@ -191,10 +191,8 @@ TEST_F(EncryptedDiskTest, EncryptsChainsWithoutChangingSharedBytes) {
     EXPECT_TRUE(shared == text);
     EXPECT_FALSE(Stored(path).contains(text.substr(0, 16))) << path;
     for (const std::size_t offset : {0U, 3U, 4096U, 61440U}) {
-      MutableBuffer into;
-      into.Append("kept");
-      const auto read = Await(file->ReadInto(offset, 32768, std::move(into)));
-      EXPECT_TRUE(read.value().view() == "kept" + content.substr(offset, 32768)) << path << offset;
+      const auto read = Await(file->Read(offset, 32768));
+      EXPECT_TRUE(read.value() == content.substr(offset, 32768)) << path << offset;
     }
   }
 }

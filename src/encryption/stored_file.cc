@@ -67,23 +67,6 @@ Task<Result<std::string>> StoredFile::Read(std::uint64_t offset, std::size_t siz
   co_return bytes;
 }
 
-Task<Result<MutableBuffer>> StoredFile::ReadInto(std::uint64_t offset, std::size_t size,
-                                                 MutableBuffer into) const {
-  const CipherPtr with = cipher;
-  const std::size_t unit = with == nullptr ? 1 : with->alignment();
-  const std::size_t before = into.size();
-  if (blank || offset % unit != 0 || size % unit != 0) {
-    into.Reserve(before + size);
-    COT_CO_ASSIGN(const std::string bytes, co_await Read(offset, size));
-    into.Append(bytes);
-    co_return std::move(into);
-  }
-  COT_CO_ASSIGN(MutableBuffer filled,
-                co_await file->ReadInto(ContentOffsetOf(with) + offset, size, std::move(into)));
-  if (with != nullptr) with->Decrypt(offset, {filled.data() + before, filled.size() - before});
-  co_return std::move(filled);
-}
-
 Task<Status> StoredFile::Write(std::uint64_t offset, BufferChain data, bool sync) {
   if (cipher != nullptr) EncryptChain(*cipher, offset, data);
   if (!data.empty()) blank = false;

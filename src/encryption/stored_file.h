@@ -27,8 +27,6 @@ struct StoredFile {
   runtime::Task<Status> WriteHeader(CipherPtr with);
 
   runtime::Task<Result<std::string>> Read(std::uint64_t offset, std::size_t size) const;
-  runtime::Task<Result<MutableBuffer>> ReadInto(std::uint64_t offset, std::size_t size,
-                                                MutableBuffer into) const;
   /// With `sync`, the header and the data are durable afterwards.
   runtime::Task<Status> Write(std::uint64_t offset, BufferChain data, bool sync);
   runtime::Task<Result<std::uint64_t>> Size() const;

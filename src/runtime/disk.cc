@@ -2,20 +2,6 @@
 
 namespace coterie::runtime {
 
-namespace {
-Task<Result<MutableBuffer>> AppendRead(Task<Result<std::string>> read, MutableBuffer into) {
-  COT_CO_ASSIGN(const std::string bytes, co_await std::move(read));
-  into.Append(bytes);
-  co_return std::move(into);
-}
-}  // namespace
-
-Task<Result<MutableBuffer>> File::ReadInto(std::uint64_t offset, std::size_t size,
-                                           MutableBuffer into) {
-  into.Reserve(into.size() + size);
-  return AppendRead(Read(offset, size), std::move(into));
-}
-
 Task<Status> File::WriteChain(std::uint64_t offset, BufferChain data) {
   return Write(offset, std::move(data).ToString());
 }

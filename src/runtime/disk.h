@@ -34,12 +34,9 @@ class File {
   virtual Task<Status> Preallocate(std::uint64_t size) = 0;
   virtual Task<Result<std::uint64_t>> Size() = 0;
 
-  // The same operations without a copy. Each owns its memory, because it can outlive the frame that
+  // The same writes without a copy. Each owns its memory, because it can outlive the frame that
   // awaits it. The defaults copy, and call the functions above.
 
-  /// Appends what Read would return to `into`, and returns that. It reserves all of `size` first.
-  virtual Task<Result<MutableBuffer>> ReadInto(std::uint64_t offset, std::size_t size,
-                                               MutableBuffer into);
   virtual Task<Status> WriteChain(std::uint64_t offset, BufferChain data);
   /// For logs, which are rarely read: whole sectors bypass the page cache, however many they are.
   virtual Task<Status> WriteChainAndSync(std::uint64_t offset, BufferChain data);

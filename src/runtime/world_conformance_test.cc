@@ -331,17 +331,13 @@ Task<void> ChainsInFile(World* world, std::string path, bool sync) {
     const auto write = sync ? &File::WriteChainAndSync : &File::WriteChain;
     const Status written = co_await (file.*write)(offset, std::move(chain));
     EXPECT_TRUE(written.has_value());
-    for (const std::size_t beyond_end : {0u, 100u}) {
-      MutableBuffer into;
-      into.Append("head");
-      const auto read = co_await file.ReadInto(offset, size + beyond_end, std::move(into));
-      EXPECT_TRUE(read.value().view() == "head" + text) << size;
-    }
+    const auto read = co_await file.Read(offset, size + 1);
+    EXPECT_TRUE(read.value() == text) << size;
     offset += size;
   }
 }
 
-TEST_F(WorldConformance, FilesTakeChainsAndFillBuffers) {
+TEST_F(WorldConformance, FilesTakeChains) {
   bed_->Run(ChainsInFile(&bed_->world(), bed_->dir() + "/cached", false));
   bed_->Run(ChainsInFile(&bed_->world(), bed_->dir() + "/durable", true));
 }
@@ -511,7 +507,7 @@ void SpawnAll(World* world, Cancellable* c, const std::string& dir, Scope* scope
   scope->Spawn(IgnoreResult(c->socket->Receive()));
   scope->Spawn(Ignore(c->file->WriteAndSync(0, std::string(300'000, 'd'))));
   scope->Spawn(IgnoreResult(c->file->Read(0, 1 << 20)));
-  scope->Spawn(IgnoreResult(c->file->ReadInto(0, 1 << 20, {})));
+  scope->Spawn(Ignore(c->file->WriteChain(0, BufferChain(Buffer(std::string(300'000, 'd'))))));
   scope->Spawn(IgnoreResult(world->disk().Open(dir + "/x", Disk::Mode::kOpenOrCreate)));
   scope->Spawn(IgnoreResult(world->disk().List(dir)));
   scope->Spawn(Ignore(world->disk().SyncDir(dir)));

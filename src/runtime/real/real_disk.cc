@@ -178,8 +178,6 @@ class RealFile final : public File, public Writeback {
   }
 
   Task<Result<std::string>> Read(std::uint64_t offset, std::size_t size) override;
-  Task<Result<MutableBuffer>> ReadInto(std::uint64_t offset, std::size_t size,
-                                       MutableBuffer into) override;
   Task<Status> Write(std::uint64_t offset, std::string data) override {
     return WriteChain(offset, BufferChain(std::move(data)));
   }
@@ -262,22 +260,6 @@ Task<Result<std::string>> RealFile::Read(std::uint64_t offset, std::size_t size)
   auto result =
       co_await pool_.Run([file = file_, offset, size] { return ReadAll(*file, offset, size); });
   co_return result;
-}
-
-Task<Result<MutableBuffer>> RealFile::ReadInto(std::uint64_t offset, std::size_t size,
-                                               MutableBuffer into) {
-  into.Reserve(into.size() + size);
-  if (size <= kInlineReadMax && ReadCached(*file_, offset, into.spare().first(size))) {
-    into.Commit(size);
-    co_return std::move(into);
-  }
-  auto read = [file = file_, offset, size,
-               into = std::move(into)]() mutable -> Result<MutableBuffer> {
-    COT_ASSIGN(const std::size_t done, ReadSpan(*file, offset, into.spare().first(size)));
-    into.Commit(done);
-    return std::move(into);
-  };
-  co_return co_await pool_.Run(std::move(read));
 }
 
 Task<Status> RealFile::WriteChain(std::uint64_t offset, BufferChain data) {
