@@ -131,12 +131,8 @@ void RaftReplica::CheckLog() {
   if (SnapshotDue(machine_.applied())) applied_changed_.NotifyAll();
 }
 
-/// Other groups can write gigabytes within kQuietGroupLooks, all of which a quiet one would keep.
-runtime::Task<void> RaftReplica::WatchWalGrowth() {
-  while (!sparse_) {
-    co_await wal_.AwaitGrowth();
-    if (HoldsOldSegments()) applied_changed_.NotifyAll();
-  }
+void RaftReplica::OnWalGrowth() {
+  if (HoldsOldSegments()) applied_changed_.NotifyAll();
 }
 
 runtime::Task<void> RaftReplica::CompactionLoop() {

@@ -103,7 +103,6 @@ void RaftReplica::Start() {
                          });
   snapshots_->Start();
   scope_.Spawn(CompactionLoop());
-  scope_.Spawn(WatchWalGrowth());
   if (core_.recovering()) scope_.Spawn(RecoveryLoop());
   Schedule();
 }

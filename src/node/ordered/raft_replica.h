@@ -98,6 +98,8 @@ class RaftReplica final : public Replica, public AppointedReplica {
   /// With sparse timers: releases the entries that are no longer needed, and starts a compaction if
   /// one is due.
   void CheckLog();
+  /// Starts a compaction if this replica keeps old segments of the WAL.
+  void OnWalGrowth();
   /// `active` is called at the first message, command or read after each TakeActivity. The
   /// heartbeats of a quiesced group do not count.
   void OnActivity(std::function<void()> active) { on_activity_ = std::move(active); }
@@ -321,7 +323,6 @@ class RaftReplica final : public Replica, public AppointedReplica {
   LogIndex LackedAfter() const;
   LogIndex MayForget() const;
   runtime::Task<void> CompactionLoop();
-  runtime::Task<void> WatchWalGrowth();
   bool SnapshotDue(LogIndex applied) const;
   void LetSegmentsGo(LogIndex applied);
   bool HoldsOldSegments() const;

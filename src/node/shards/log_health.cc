@@ -15,6 +15,8 @@ constexpr Duration kCheckIdleLogsEvery = 10s;
 // Idle groups are sampled in rotation, because an engine's compactions change their sizes.
 constexpr std::size_t kSweptGroups = 64;
 constexpr std::size_t kSparseSweepSamples = 600;
+// With more groups the WAL must grow further between checks, which bounds their cost for each byte.
+constexpr std::size_t kGroupsPerWalGrowth = 512;
 }  // namespace
 
 void RaftGroups::SampleLogs() {
@@ -35,6 +37,17 @@ void RaftGroups::CheckIdleLogs() {
   if (!due) return;
   checked_wal_bytes_ = wal_bytes;
   for (const auto& [shard, here] : groups_) here->group().replica().CheckLog();
+}
+
+/// Busy groups can write gigabytes between two timers of a quiet one, which would keep all of that.
+runtime::Task<void> RaftGroups::WatchWalGrowth() {
+  for (;;) {
+    for (std::size_t step = 0; step <= groups_.size() / kGroupsPerWalGrowth; ++step) {
+      co_await host_.wal.AwaitGrowth();
+    }
+    if (control_ != nullptr) control_->replica().OnWalGrowth();
+    for (const auto& [shard, here] : groups_) here->group().replica().OnWalGrowth();
+  }
 }
 
 const std::set<ShardId>& RaftGroups::active() const { return monitor_->active(); }

@@ -168,6 +168,7 @@ void RaftGroups::Start() {
         host_.world, *control_, [this] { return PlanOf(kControlShard); });
     memberships_[kControlShard]->Start();
   }
+  scope_.Spawn(WatchWalGrowth());
   if (map_may_be_old_) scope_.Spawn(AwaitNewestMap());
   host_.transport.OnShardCall(
       kNodeClocks, Method::kRange, [this](NodeId, std::string body, Instant) {

@@ -176,6 +176,7 @@ class RaftGroups final : public Kind {
   // log_health.cc
   /// Has all groups check their logs if the WAL has grown, or the disk or memory is full.
   void CheckIdleLogs();
+  runtime::Task<void> WatchWalGrowth();
 
   runtime::Task<void> HandOverGroup(ShardId shard, Instant deadline);
   runtime::Task<void> PublishLoop();
