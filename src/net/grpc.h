@@ -12,6 +12,7 @@
 
 #include "base/time.h"
 #include "net/request_memory.h"
+#include "runtime/shared_message.h"
 #include "runtime/task.h"
 
 namespace coterie::net {
@@ -86,6 +87,10 @@ class GrpcStream {
   /// Queues a message; answers when the stream's send buffer is under its bound again
   /// (back-pressure by the HTTP/2 window).
   virtual runtime::Task<void> Send(std::string message) = 0;
+  /// As Send, which shares a large message by itself, for one that is shared already.
+  virtual runtime::Task<void> SendShared(runtime::SharedMessage message) {
+    return Send(message.ToString());
+  }
   /// Answers when a message may be made, and about how large it should be: the connection's queues
   /// are under their bound, or this stream's client takes what is sent.
   virtual runtime::Task<std::size_t> Room() = 0;

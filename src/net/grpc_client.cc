@@ -108,7 +108,7 @@ bool Http2ClientChannel::OnEof() {
   return false;
 }
 
-void Http2ClientChannel::Produce(std::string& out) { session_.Produce(out, kWriteBytes); }
+void Http2ClientChannel::Produce(runtime::SendQueue& out) { session_.Produce(out, kWriteBytes); }
 void Http2ClientChannel::OnHead(Http2Stream& stream, bool) { CallOf(stream).OnHead(); }
 void Http2ClientChannel::OnBytes(Http2Stream& stream, std::string_view bytes) {
   CallOf(stream).OnBytes(bytes);

@@ -33,7 +33,7 @@ class Http2ClientChannel final : public GrpcChannel, private ByteProtocol, priva
 
   bool OnInput(std::string_view bytes) override;
   bool OnEof() override;
-  void Produce(std::string& out) override;
+  void Produce(runtime::SendQueue& out) override;
   bool wants_input() const override { return true; }
   bool finished() const override { return session_.Finished(); }
   void OnWritten() override {}

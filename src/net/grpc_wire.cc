@@ -116,7 +116,24 @@ void OutQueue::PushRaw(std::string bytes) {
   bytes_ += pieces_.back().size();
 }
 
-void OutQueue::Take(std::size_t count, std::string& to) {
+void OutQueue::PushPrefix(std::size_t bytes) {
+  COT_ASSERT(bytes <= UINT32_MAX);
+  std::string prefix(kGrpcPrefixBytes, '\0');
+  StoreGrpcPrefix(prefix.data(), static_cast<std::uint32_t>(bytes));
+  PushRaw(std::move(prefix));
+}
+
+void OutQueue::PushShared(runtime::SharedMessage message, const runtime::MemoryAccount& account) {
+  PushRaw(std::move(message.head));
+  if (message.body == nullptr) return;
+  pieces_.emplace_back().shared =
+      std::make_shared<const runtime::MessageHold>(account, message.body);
+  bytes_ += message.body->size();
+  shared_bytes_ += message.body->size();
+  PushRaw(std::move(message.tail));
+}
+
+void OutQueue::Take(std::size_t count, runtime::SendQueue& to) {
   COT_ASSERT(count <= bytes_);
   bytes_ -= count;
   while (count > 0) {
@@ -127,15 +144,21 @@ void OutQueue::Take(std::size_t count, std::string& to) {
       char text[kGrpcPrefixBytes];
       StoreGrpcPrefix(text, static_cast<std::uint32_t>(piece.body.size()));
       const std::size_t take = std::min(count, prefix - offset_);
-      to.append(text + offset_, take);
+      to.own().append(text + offset_, take);
       offset_ += take;
       count -= take;
     }
     const std::size_t take = std::min(count, piece.size() - offset_);
-    if (take > 0) to.append(piece.body, offset_ - prefix, take);
+    if (piece.shared) {
+      to.Append(piece.shared, offset_, take);
+    } else if (take > 0) {
+      to.own().append(piece.body, offset_ - prefix, take);
+    }
     offset_ += take;
     count -= take;
     if (offset_ < piece.size()) continue;
+    if (piece.shared) shared_bytes_ -= piece.size();
+    piece.shared.reset();
     std::string().swap(piece.body);
     offset_ = 0;
     ++first_;
@@ -151,7 +174,7 @@ void OutQueue::Take(std::size_t count, std::string& to) {
 
 void OutQueue::Clear() {
   pieces_.clear();
-  first_ = offset_ = bytes_ = 0;
+  first_ = offset_ = bytes_ = shared_bytes_ = 0;
 }
 
 }  // namespace coterie::net

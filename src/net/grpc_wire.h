@@ -1,6 +1,7 @@
 #pragma once
 
 #include <cstdint>
+#include <memory>
 #include <optional>
 #include <string>
 #include <string_view>
@@ -8,6 +9,7 @@
 
 #include "base/time.h"
 #include "net/grpc.h"
+#include "runtime/send_queue.h"
 
 namespace coterie::net {
 
@@ -64,23 +66,31 @@ class OutQueue {
   void PushMessage(std::string message);
   /// Queues `bytes` as they are.
   void PushRaw(std::string bytes);
+  /// Queues the prefix of a message of `bytes`, which follows in raw or shared pieces.
+  void PushPrefix(std::size_t bytes);
+  /// As PushRaw. The body counts in `account`.
+  void PushShared(runtime::SharedMessage message, const runtime::MemoryAccount& account);
   std::size_t bytes() const { return bytes_; }
-  /// What has been taken of the first piece, which stays allocated until its end.
-  std::size_t taken_of_first() const { return offset_; }
+  /// Its memory without shared bodies. A piece stays allocated until all of it is taken.
+  std::size_t own_bytes() const { return bytes_ + offset_ - shared_bytes_; }
   /// Appends the first `count` bytes to `to`. Requires: count <= bytes().
-  void Take(std::size_t count, std::string& to);
+  void Take(std::size_t count, runtime::SendQueue& to);
   void Clear();
 
  private:
   struct Piece {
     std::string body;
     bool prefixed = false;
-    std::size_t size() const { return body.size() + (prefixed ? kGrpcPrefixBytes : 0); }
+    std::shared_ptr<const runtime::MessageHold> shared = nullptr;  // instead of `body`
+    std::size_t size() const {
+      return shared ? shared->body().size() : body.size() + (prefixed ? kGrpcPrefixBytes : 0);
+    }
   };
   std::vector<Piece> pieces_;
   std::size_t first_ = 0;   // pieces before it are sent
   std::size_t offset_ = 0;  // into the first piece
   std::size_t bytes_ = 0;
+  std::size_t shared_bytes_ = 0;
 };
 
 }  // namespace coterie::net

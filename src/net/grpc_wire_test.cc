@@ -103,7 +103,7 @@ TEST(OutQueue, GivesBytesInOrder) {
   for (int round = 0; round < 100; ++round) {
     OutQueue queue;
     std::string expected;
-    std::string got;
+    runtime::SendQueue got;
     for (int i = 0; i < 200; ++i) {
       if (random.Chance(0.5)) {
         std::string body(random.Below(20), static_cast<char>('a' + i % 26));
@@ -116,7 +116,7 @@ TEST(OutQueue, GivesBytesInOrder) {
       ASSERT_EQ(queue.bytes(), expected.size() - got.size());
     }
     queue.Take(queue.bytes(), got);
-    EXPECT_EQ(got, expected);
+    EXPECT_EQ(got.own(), expected);
   }
 }
 

@@ -29,6 +29,10 @@ class HttpEvents {
   virtual void BeginEvents(std::string_view content_type) = 0;
   /// Queues some bytes of the body; answers when there is room for more. Requires: begun.
   virtual runtime::Task<void> Send(std::string bytes) = 0;
+  /// As Send, which shares a large message by itself, for one that is shared already.
+  virtual runtime::Task<void> SendShared(runtime::SharedMessage message) {
+    return Send(message.ToString());
+  }
   /// From now on the handler's frame is destroyed when the client goes. Over HTTP/1.1 that cannot
   /// be told from a client that only ends its side, which has an answer otherwise. To be called
   /// before the handler suspends.

@@ -433,10 +433,6 @@ std::string EncodeHttp1EventsHead(std::string_view content_type, bool chunked, b
                      keep_alive ? "" : "connection: close\r\n");
 }
 
-std::string EncodeHttp1Chunk(std::string_view bytes) {
-  return fmt::format("{:x}\r\n{}\r\n", bytes.size(), bytes);
-}
-
 std::string EncodeHttp1Request(const HttpRequest& request, std::string_view host) {
   for (const auto& [name, value] : request.headers) {
     if (name == "host") host = value;

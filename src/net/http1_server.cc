@@ -14,15 +14,6 @@ namespace {
 // Requests sent ahead of their turn wait in the parser up to this much; then reading pauses.
 constexpr std::size_t kAheadBytesMax = 256u << 10;
 
-/// Nothing is copied where nothing is before it: answers may have megabytes.
-void Append(std::string& to, std::string bytes) {
-  if (to.empty()) {
-    to = std::move(bytes);
-  } else {
-    to += bytes;
-  }
-}
-
 }  // namespace
 
 Http1ServerConnection::Http1ServerConnection(ServerShared& shared, std::function<void()> flush,
@@ -63,9 +54,10 @@ bool Http1ServerConnection::OnEof() {
   return !finished();
 }
 
-void Http1ServerConnection::Produce(std::string& out) {
+void Http1ServerConnection::Produce(runtime::SendQueue& out) {
   writing_ = out_.size();
-  Append(out, std::exchange(out_, {}));
+  writing_own_ = out_.own_bytes();
+  out = std::exchange(out_, {});
   room_.NotifyAll();
 }
 
@@ -82,7 +74,7 @@ bool Http1ServerConnection::MayQueueReply() const {
 }
 
 void Http1ServerConnection::OnWritten() {
-  writing_ = 0;
+  writing_ = writing_own_ = 0;
   Pump();
 }
 
@@ -125,7 +117,7 @@ bool Http1ServerConnection::TakeRequest() {
     if (admission_.refusal()) parser_.DiscardBody();
     admission_.AwaitClient(bytes);
   }
-  if (parser_.TakeContinue()) out_ += "HTTP/1.1 100 Continue\r\n\r\n";
+  if (parser_.TakeContinue()) out_.own() += "HTTP/1.1 100 Continue\r\n\r\n";
   if (eof_) last_ = true;
   return false;
 }
@@ -206,26 +198,42 @@ void Http1ServerConnection::BeginEvents(std::string_view content_type) {
   events_begun_ = true;
   ReleaseWhileWaiting(&admission_.memory());
   if (!chunks_) keep_alive_ = false;
-  out_ += EncodeHttp1EventsHead(content_type, chunks_, keep_alive_);
+  out_.own() += EncodeHttp1EventsHead(content_type, chunks_, keep_alive_);
   flush_();
 }
 
 runtime::Task<void> Http1ServerConnection::Send(std::string bytes) {
+  return SendShared(shared_.world.memory().messages().Share(std::move(bytes)));
+}
+
+runtime::Task<void> Http1ServerConnection::SendShared(runtime::SharedMessage message) {
   COT_ASSERT(events_begun_);
-  if (bytes.empty()) co_return;  // an empty chunk is the end
-  out_ += chunks_ ? EncodeHttp1Chunk(bytes) : bytes;
-  std::string().swap(bytes);
+  if (message.size() == 0) co_return;  // an empty chunk is the end
+  const bool goes_ahead = MaySendAhead(message) && out_.empty();
+  if (chunks_) fmt::format_to(std::back_inserter(out_.own()), "{:x}\r\n", message.size());
+  out_.Append(std::exchange(message, {}), replies_);
+  if (chunks_) out_.own() += "\r\n";
   CountReplies();
   flush_();
+  if (goes_ahead) co_return;
   while (out_.size() > shared_.limits.stream_send_buffer_max || !MayQueueReply())
     co_await room_.Wait();
 }
 
 void Http1ServerConnection::Answer(HttpResponse response) {
   if (!events_begun_) {
-    Append(out_, EncodeHttp1Response(response, keep_alive_, head_only_));
+    const bool shares = response.body.size() >= runtime::kSharedMessageBytesMin &&
+                        response.status == 200 && !head_only_;
+    std::string encoded = EncodeHttp1Response(response, keep_alive_, head_only_ || shares);
+    if (out_.empty()) {
+      out_.own() = std::move(encoded);
+    } else {
+      out_.own() += encoded;
+    }
+    if (shares)
+      out_.Append(shared_.world.memory().messages().Share(std::move(response.body)), replies_);
   } else if (chunks_) {
-    out_ += EncodeHttp1Chunk("");
+    out_.own() += "0\r\n\r\n";
   }
   admission_.Reset();
   CountReplies();
@@ -247,7 +255,7 @@ void Http1ServerConnection::Refuse(int status) {
   response.body =
       limit == 0 ? fmt::format("{}\n", ReasonOf(status))
                  : fmt::format("{}: {}the limit is {} bytes\n", ReasonOf(status), cause, limit);
-  out_ += EncodeHttp1Response(response, false, false);
+  out_.own() += EncodeHttp1Response(response, false, false);
   last_ = true;
 }
 

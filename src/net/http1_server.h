@@ -28,7 +28,7 @@ class Http1ServerConnection final : public ByteProtocol, private HttpEvents {
 
   bool OnInput(std::string_view bytes) override;
   bool OnEof() override;
-  void Produce(std::string& out) override;
+  void Produce(runtime::SendQueue& out) override;
   bool wants_input() const override;
   bool finished() const override { return last_ && !frame_ && out_.empty(); }
   void OnWritten() override;
@@ -44,7 +44,9 @@ class Http1ServerConnection final : public ByteProtocol, private HttpEvents {
   /// Takes the next request into `next_`. False: it is incomplete, or waits for memory.
   bool TakeRequest();
   bool MayQueueReply() const;
-  void CountReplies() { reply_memory_.Update(out_.size() + writing_); }
+  void CountReplies() {
+    reply_memory_.Update(out_.size() + writing_, out_.own_bytes() + writing_own_);
+  }
   void Start(Http1Message message);
   void Answer(HttpResponse response);
   void Refuse(int status);
@@ -55,6 +57,7 @@ class Http1ServerConnection final : public ByteProtocol, private HttpEvents {
   // HttpEvents, of the request under way.
   void BeginEvents(std::string_view content_type) override;
   runtime::Task<void> Send(std::string bytes) override;
+  runtime::Task<void> SendShared(runtime::SharedMessage message) override;
   void EndWithClient() override;
 
   ServerShared& shared_;
@@ -67,8 +70,9 @@ class Http1ServerConnection final : public ByteProtocol, private HttpEvents {
   Headers trace_;  // its traceparent
   Http1Parser parser_;
   std::optional<Http1Message> next_;  // whole, and waiting for memory
-  std::string out_;
-  std::size_t writing_ = 0;  // bytes of the write under way
+  runtime::SendQueue out_;
+  std::size_t writing_ = 0;      // bytes of the write under way
+  std::size_t writing_own_ = 0;  // of them, those that are not shared
   const std::function<void()> disconnect_;
   const runtime::MemoryAccount replies_;
   ReplyMemory reply_memory_;

@@ -122,9 +122,9 @@ class Http1Server : public testing::Test {
   Http1ServerConnection connection_{shared_, [] {}};
 
   std::string Output() {
-    std::string out;
+    runtime::SendQueue out;
     connection_.Produce(out);
-    return out;
+    return out.chain().ToString();
   }
 };
 

@@ -77,12 +77,11 @@ COT_FUZZER(net_http2_fuzz)(const std::uint8_t* bytes, std::size_t size) {
     const bool structured = (source.Byte() & 1) != 0;
     bool open =
         !structured || connection.OnInput(std::string(kPreface) + RawFrame(kSettings, 0, 0, ""));
-    std::string out;
     while (open && !source.rest.empty()) {
       open =
           structured ? connection.OnInput(NextFrame(source)) : connection.OnInput(source.Some(64));
       if (source.rest.size() % 3 == 0) world.executor().RunFor(std::chrono::milliseconds(300));
-      out.clear();
+      runtime::SendQueue out;
       connection.Produce(out);
       connection.OnWritten();
       if (connection.running() > limits.streams_max) std::abort();

@@ -63,7 +63,7 @@ bool Http2ServerConnection::OnInput(std::string_view bytes) {
   return !ended_;
 }
 
-void Http2ServerConnection::Produce(std::string& out) { session_.Produce(out, kWriteBytes); }
+void Http2ServerConnection::Produce(runtime::SendQueue& out) { session_.Produce(out, kWriteBytes); }
 
 bool Http2ServerConnection::wants_input() const {
   if (in_flight_() == 0) return true;

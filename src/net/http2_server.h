@@ -50,7 +50,7 @@ class Http2ServerConnection final : public ByteProtocol, private Http2Events {
 
   bool OnInput(std::string_view bytes) override;
   bool OnEof() override { return false; }
-  void Produce(std::string& out) override;
+  void Produce(runtime::SendQueue& out) override;
   bool wants_input() const override;
   bool finished() const override;
   void OnWritten() override;

@@ -41,7 +41,9 @@ class Http2Server : public testing::Test {
     std::string out;
     for (std::size_t before = 1; before != out.size();) {
       before = out.size();
-      connection_->Produce(out);
+      runtime::SendQueue write;
+      connection_->Produce(write);
+      out += write.chain().ToString();
       connection_->OnWritten();
     }
     std::vector<Seen> frames;

@@ -301,7 +301,7 @@ struct Http2Session::Callbacks {
     if (stream == nullptr) return NGHTTP2_ERR_TEMPORAL_CALLBACK_FAILURE;
     COT_ASSERT(self.produced_ != nullptr);
     COT_ASSERT(frame->data.padlen == 0);
-    self.produced_->append(reinterpret_cast<const char*>(head), 9);
+    self.produced_->own().append(reinterpret_cast<const char*>(head), 9);
     stream->out.Take(length, *self.produced_);
     self.events_.OnSent(*stream);
     // Pausing ends the library's own loop, so that one write stays near its bound.
@@ -382,7 +382,7 @@ bool Http2Session::Receive(std::string_view bytes, Instant now) {
   return !doomed_ && nghttp2_session_want_read(session_) != 0;
 }
 
-void Http2Session::Produce(std::string& out, std::size_t bytes_max) {
+void Http2Session::Produce(runtime::SendQueue& out, std::size_t bytes_max) {
   COT_ASSERT(produced_ == nullptr);
   const std::size_t stop = out.size() + bytes_max;
   produced_max_ = stop;
@@ -397,7 +397,7 @@ void Http2Session::Produce(std::string& out, std::size_t bytes_max) {
     }
     // Zero with nothing appended by SendBody means that nothing is left that may be sent now.
     if (count == 0 && out.size() == before) break;
-    out.append(reinterpret_cast<const char*>(bytes), static_cast<std::size_t>(count));
+    out.own().append(reinterpret_cast<const char*>(bytes), static_cast<std::size_t>(count));
   }
   produced_ = nullptr;
 }

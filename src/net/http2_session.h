@@ -128,7 +128,7 @@ class Http2Session {
   /// False: the connection must end once what Produce still gives is sent.
   bool Receive(std::string_view bytes, Instant now);
   /// Appends what can be sent now, stopping soon after `bytes_max`.
-  void Produce(std::string& out, std::size_t bytes_max);
+  void Produce(runtime::SendQueue& out, std::size_t bytes_max);
   bool WantsToSend() const;
   /// Neither side will send anything any more.
   bool Finished() const;
@@ -174,7 +174,7 @@ class Http2Session {
   Http2Options options_;
   Http2Events& events_;
   nghttp2_session* session_ = nullptr;
-  std::string* produced_ = nullptr;  // during Produce
+  runtime::SendQueue* produced_ = nullptr;  // during Produce
   std::size_t produced_max_ = 0;
   Instant now_{};
   bool doomed_ = false;

@@ -1,9 +1,12 @@
 #include "net/http_relay.h"
 
+#include <atomic>
 #include <functional>
 #include <optional>
 #include <string_view>
 #include <utility>
+
+#include "net/server_memory.h"
 
 namespace coterie::net {
 
@@ -69,9 +72,14 @@ struct RelayedHead {
   }
 };
 
-Task<void> SendToClient(const ClientEnd& end, std::string bytes) {
-  if (end.stream != nullptr) return end.stream->Send(std::move(bytes));
-  return end.events->Send(std::move(bytes));
+Task<void> SendToClient(const ClientEnd& end, runtime::SharedMessage message) {
+  if (end.stream != nullptr) return end.stream->SendShared(std::move(message));
+  return end.events->SendShared(std::move(message));
+}
+
+Task<void> ClearOnceSent(Task<void> sending, std::shared_ptr<std::atomic<bool>> unsent) {
+  co_await std::move(sending);
+  *unsent = false;
 }
 
 Task<bool> ConfirmSent(Task<void> sending) {
@@ -110,6 +118,14 @@ class RelayedCall final : public GrpcStream, public GrpcParts, public HttpEvents
   }
 
   Task<void> Send(std::string message) override {
+    return SendShared(head_.handler_lane->world().memory().messages().Share(std::move(message)));
+  }
+
+  Task<void> SendShared(runtime::SharedMessage message) override {
+    if (MaySendAhead(message) && (ahead_ == nullptr || !*ahead_)) {
+      SendAhead(std::move(message));
+      co_return;
+    }
     unconfirmed_bytes_ += message.size() + kRelayMessageOverhead;
     auto sending = [bytes = std::move(message)](const ClientEnd& end) mutable {
       return SendToClient(end, std::move(bytes));
@@ -159,6 +175,15 @@ class RelayedCall final : public GrpcStream, public GrpcParts, public HttpEvents
     });
   }
 
+  /// One message at a time may pass the window.
+  void SendAhead(runtime::SharedMessage message) {
+    ahead_ = std::make_shared<std::atomic<bool>>(true);
+    filled_window_ = true;
+    Post([bytes = std::move(message), unsent = ahead_](const ClientEnd& end) mutable {
+      end.scope->Spawn(ClearOnceSent(SendToClient(end, std::move(bytes)), unsent));
+    });
+  }
+
   /// Never returns if the call has ended: the handler's cancellation is on its way then.
   template <class T, class Work>
   Task<T> Call(Work work) {
@@ -180,6 +205,7 @@ class RelayedCall final : public GrpcStream, public GrpcParts, public HttpEvents
   RequestMemory memory_;
   const GrpcContext context_;
   std::size_t unconfirmed_bytes_ = 0;
+  std::shared_ptr<std::atomic<bool>> ahead_;  // whether the last SendAhead still waits
   bool filled_window_ = false;
   bool fetched_ = false;
   std::optional<std::string> message_;

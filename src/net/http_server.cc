@@ -58,7 +58,7 @@ class HttpConnection final : public StreamServer::Connection, private ByteProtoc
     return more;
   }
   bool OnEof() override { return inner() != nullptr && inner()->OnEof(); }
-  void Produce(std::string& out) override {
+  void Produce(runtime::SendQueue& out) override {
     if (inner() != nullptr) inner()->Produce(out);
     // A request whose wait for memory has ended has its time to arrive from then on.
     if (http1_ && phase_ == Phase::kBusy) UpdateTimer();

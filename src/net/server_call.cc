@@ -352,17 +352,24 @@ runtime::Task<std::optional<std::string>> ServerCall::Receive() {
 }
 
 runtime::Task<void> ServerCall::Send(std::string message) {
-  if (kind_ == Kind::kHttp) {
-    COT_ASSERT(headers_sent);
-    out.PushRaw(std::move(message));
+  return SendShared(connection_.shared_.world.memory().messages().Share(std::move(message)));
+}
+
+runtime::Task<void> ServerCall::SendShared(runtime::SharedMessage message) {
+  const bool goes_ahead = MaySendAhead(message) && out.bytes() == 0;
+  const bool is_grpc = kind_ != Kind::kHttp;
+  COT_ASSERT(is_grpc || headers_sent);
+  if (!headers_sent) SendHead();
+  if (is_grpc && message.body == nullptr) {
+    out.PushMessage(std::move(message.head));
   } else {
-    if (!headers_sent) SendHead();
-    out.PushMessage(std::move(message));
+    if (is_grpc) out.PushPrefix(message.size());
+    out.PushShared(std::move(message), connection_.replies_);
   }
   Account();
   connection_.session_.ResumeSending(*this);
   connection_.Flush();
-  while (MustWait()) co_await room_.Wait();
+  while (!goes_ahead && MustWait()) co_await room_.Wait();
 }
 
 runtime::Task<std::size_t> ServerCall::Room() {
@@ -399,12 +406,9 @@ bool ServerCall::MustWait() const {
 
 void ServerCall::Begin(std::size_t bytes) {
   COT_ASSERT(!headers_sent);
-  COT_ASSERT(bytes <= UINT32_MAX);
   parts_left_ = bytes;
   SendHead();
-  std::string prefix(kGrpcPrefixBytes, '\0');
-  StoreGrpcPrefix(prefix.data(), static_cast<std::uint32_t>(bytes));
-  out.PushRaw(std::move(prefix));
+  out.PushPrefix(bytes);
 }
 
 runtime::Task<bool> ServerCall::Part(std::string bytes, Duration patience) {
@@ -503,7 +507,10 @@ void ServerCall::FinishHttp(HttpResponse response) {
   if (!response.challenge.empty()) fields.push_back({"www-authenticate", response.challenge});
   for (const auto& [name, value] : response.headers) fields.push_back({name, value});
   const bool body = !response.body.empty() && head.method != "HEAD";
-  if (body) out.PushRaw(std::move(response.body));
+  if (body) {
+    out.PushShared(connection_.shared_.world.memory().messages().Share(std::move(response.body)),
+                   connection_.replies_);
+  }
   Account();
   ending = Ending::kEndStream;
   connection_.session_.Respond(*this, fields, body);
@@ -535,7 +542,7 @@ void ServerCall::DropRequest() {
 }
 
 void ServerCall::Account() {
-  reply_memory_.Update(out.bytes(), out.taken_of_first());
+  reply_memory_.Update(out.bytes(), out.own_bytes());
   connection_.queued_bytes_ += out.bytes();
   COT_ASSERT(connection_.queued_bytes_ >= accounted_);
   connection_.queued_bytes_ -= accounted_;

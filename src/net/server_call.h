@@ -25,6 +25,7 @@ class ServerCall final : public Http2Stream,
   const GrpcContext& context() const override { return context_; }
   runtime::Task<std::optional<std::string>> Receive() override;
   runtime::Task<void> Send(std::string message) override;
+  runtime::Task<void> SendShared(runtime::SharedMessage message) override;
   runtime::Task<std::size_t> Room() override;
   std::size_t buffered() const override { return out.bytes(); }
 

@@ -10,6 +10,8 @@ namespace {
 constexpr std::size_t kRequestOverheadBytes = 512;
 // Less than this leaves with the next write, and is not worth a timer.
 constexpr std::size_t kAwaitedReplyBytesMin = std::size_t{16} << 10;
+// The sources of smaller messages are not worth a longer queue.
+constexpr std::size_t kSentAheadBytesMin = std::size_t{128} << 10;
 
 }  // namespace
 
@@ -24,6 +26,10 @@ std::size_t RequestBytes(const HttpLimits& limits, std::size_t bytes) {
 bool MemoryIsScarce(runtime::World& world) {
   const runtime::MemoryPool& pool = *world.memory().pool();
   return pool.used(runtime::MemoryPool::Class::kLarge) > pool.limit() / 2;
+}
+
+bool MaySendAhead(const runtime::SharedMessage& message) {
+  return message.repeated && message.size() >= kSentAheadBytesMin;
 }
 
 HttpResponse HttpRefusalOf(const HttpLimits& limits, const Error& why) {
@@ -108,13 +114,14 @@ void RequestAdmission::Reset() {
   memory_.request.Resize(0);
 }
 
-void ReplyMemory::Update(std::size_t unsent, std::size_t sent) {
-  reserved_.Resize(unsent + sent);
+void ReplyMemory::Update(std::size_t unsent, std::size_t own) {
+  reserved_.Resize(own);
   if (unsent < unsent_) awaited_ -= std::min(awaited_, unsent_ - unsent);
   unsent_ = unsent;
   if (awaited_ > 0) return;
   client_.reset();
-  if (unsent == 0 || account_.bytes() < kAwaitedReplyBytesMin || !disconnect_) return;
+  if (unsent == 0 || account_.bytes() + account_.borrowed() < kAwaitedReplyBytesMin || !disconnect_)
+    return;
   awaited_ = unsent;
   client_.emplace(account_, unsent, disconnect_);
 }

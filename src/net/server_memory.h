@@ -18,6 +18,9 @@ namespace coterie::net {
 std::size_t RequestBytes(const HttpLimits& limits, std::size_t bytes);
 /// Whether streamed replies should be kept small, because large requests hold much of the budget.
 bool MemoryIsScarce(runtime::World& world);
+/// Whether a handler may queue this on an idle stream and go on without waiting for its client. A
+/// repeated message takes no memory, but each handler that waited would keep its own source of it.
+bool MaySendAhead(const runtime::SharedMessage& message);
 HttpResponse HttpRefusalOf(const HttpLimits& limits, const Error& why);
 GrpcStatus GrpcRefusalOf(const HttpLimits& limits, const Error& why);
 
@@ -73,8 +76,8 @@ class ReplyMemory {
   ReplyMemory(const runtime::MemoryAccount& account, const std::function<void()>& disconnect)
       : account_(account), disconnect_(disconnect), reserved_(account) {}
 
-  /// `sent` is what has left the queue and is still allocated.
-  void Update(std::size_t unsent, std::size_t sent = 0);
+  /// `own` is the queue's memory without shared messages, which count by themselves.
+  void Update(std::size_t unsent, std::size_t own);
 
  private:
   const runtime::MemoryAccount& account_;

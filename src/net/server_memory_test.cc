@@ -2,6 +2,7 @@
 
 #include <gtest/gtest.h>
 
+#include <array>
 #include <memory>
 #include <string>
 
@@ -46,10 +47,10 @@ class ServerMemory : public testing::Test {
     return frames;
   }
   static std::string Drain(ByteProtocol& connection) {
-    std::string out;
+    runtime::SendQueue out;
     connection.Produce(out);
     connection.OnWritten();
-    return out;
+    return out.chain().ToString();
   }
   std::unique_ptr<Http1ServerConnection> Http1() {
     return std::make_unique<Http1ServerConnection>(
@@ -144,6 +145,45 @@ TEST_F(ServerMemory, StalledClientsAreDisconnected) {
   EXPECT_EQ(disconnects_, 0);
   WaitForAll(2s);
   EXPECT_EQ(disconnects_, 3);
+}
+
+// Equal replies count once, until the last client has read its own.
+TEST_F(ServerMemory, EqualRepliesCountOnce) {
+  reply_bytes_ = 150'000;
+  const std::array clients = {Http1(), Http1(), Http1()};
+  for (const auto& client : clients) client->OnInput(Head(0));
+  for (const auto& client : clients) {
+    EXPECT_GE(Reserved(), reply_bytes_);
+    EXPECT_LT(Reserved(), reply_bytes_ + 2000);
+    EXPECT_TRUE(Drain(*client).ends_with("\r\n\r\n" + std::string(reply_bytes_, 'r')));
+  }
+  EXPECT_EQ(Reserved(), 0U);
+}
+
+TEST_F(ServerMemory, AllStalledReceiversOfASharedReplyAreDisconnected) {
+  reply_bytes_ = 150'000;
+  const std::array clients = {Http1(), Http1(), Http1()};
+  for (const auto& client : clients) client->OnInput(Head(0));
+  world_.executor().RunFor(8s);
+  EXPECT_EQ(disconnects_, 0);
+  WaitForAll(2s);
+  EXPECT_EQ(disconnects_, 3);
+}
+
+TEST_F(ServerMemory, MessagesShareABodyOnlyIfItIsEqual) {
+  std::string value;
+  for (int i = 0; i < 5000; ++i) value += std::to_string(i);
+  runtime::SharedMessages& messages = world_.memory().messages();
+  const runtime::SharedMessage first = messages.Share("id=10" + value + "nonce=10");
+  const auto shares = [&](const std::string& bytes) {
+    const runtime::SharedMessage message = messages.Share(bytes);
+    EXPECT_EQ(message.ToString(), bytes);
+    return message.body == first.body;
+  };
+  EXPECT_TRUE(shares("id=9" + value + "nonce=11"));
+  EXPECT_TRUE(shares("id=11" + value + "nonce=1000"));
+  value[value.size() / 2] = 'x';
+  EXPECT_FALSE(shares("id=10" + value + "nonce=10"));
 }
 
 // A call that waits for memory does not hold up the small ones on its connection.

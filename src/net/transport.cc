@@ -74,14 +74,14 @@ runtime::Task<void> Transport::WriteLoop() {
   for (;;) {
     co_await FlushAwaiter{*this};
     for (;;) {
-      std::string out;
-      out.reserve(expected);
+      runtime::SendQueue out;
+      out.own().reserve(expected);
       protocol_.Produce(out);
       if (out.empty()) break;
-      expected = std::min<std::size_t>(out.size() + out.size() / 2, 64u << 10);
+      expected = std::min<std::size_t>(out.own_bytes() + out.own_bytes() / 2, 64u << 10);
       in_flight_ = out.size();
       WatchWrite();
-      const Status written = co_await stream_->Write(std::move(out));
+      const Status written = co_await out.WriteTo(*stream_);
       in_flight_ = 0;
       if (!written) {
         broken_ = true;

@@ -9,6 +9,7 @@
 #include "base/time.h"
 #include "runtime/network.h"
 #include "runtime/scope.h"
+#include "runtime/send_queue.h"
 #include "runtime/sync.h"
 #include "runtime/world.h"
 
@@ -24,8 +25,9 @@ class ByteProtocol {
   /// The peer ended its side. False: the connection ends once what is left is sent; true: only when
   /// finished().
   virtual bool OnEof() = 0;
-  /// Appends what can be sent now; nothing means: not before the next ScheduleFlush.
-  virtual void Produce(std::string& out) = 0;
+  /// Fills the empty `out` with what can be sent now; nothing means: not before the next
+  /// ScheduleFlush.
+  virtual void Produce(runtime::SendQueue& out) = 0;
   /// False pauses reading until the next flush or finished write.
   virtual bool wants_input() const = 0;
   /// Nothing more will be read or sent.

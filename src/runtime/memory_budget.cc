@@ -7,6 +7,7 @@
 #include <variant>
 #include <vector>
 
+#include "runtime/shared_message.h"
 #include "runtime/sync.h"
 #include "runtime/world.h"
 
@@ -167,6 +168,7 @@ ClientWait::~ClientWait() {
 MemoryBudget::MemoryBudget(World& world)
     : world_(world),
       pool_(std::make_shared<MemoryPool>(kDefaultRequestMemory)),
+      messages_(std::make_unique<SharedMessages>()),
       source_(world.metrics().AddSource([this](MetricSamples& out) { Collect(out); })) {}
 
 MemoryBudget::~MemoryBudget() { pool_->Release(Class::kSmall, spare_); }
@@ -283,7 +285,8 @@ void MemoryBudget::DisconnectStalledClients() {
     for (ListNode* node = client_waits_.front(); node != nullptr;
          node = client_waits_.after(*node)) {
       auto* const wait = static_cast<ClientWait*>(node);
-      const bool holds = wait->account_->bytes > (small_short ? 0 : kSmallAccountBytes);
+      const bool holds =
+          wait->account_->bytes + wait->account_->borrowed > (small_short ? 0 : kSmallAccountBytes);
       if (holds && wait->due_ <= now) stalled.emplace_back(stalled.size(), wait);
     }
   }

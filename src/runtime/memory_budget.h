@@ -24,6 +24,7 @@
 namespace coterie::runtime {
 
 class MemoryBudget;
+class SharedMessages;
 class World;
 
 /// An account is small while it holds no more than this. Small ones never wait behind large ones.
@@ -37,16 +38,20 @@ class MemoryAccount {
   MemoryAccount(World& world, MemoryConsumer consumer);
 
   std::size_t bytes() const { return state_->bytes; }
+  /// Of shared messages that it keeps alive while another hold is charged (MessageHold).
+  std::size_t borrowed() const { return state_->borrowed; }
   bool large() const { return bytes() > kSmallAccountBytes; }
 
  private:
   friend class ClientWait;
   friend class MemoryBudget;
+  friend class MessageHold;
   friend class Reservation;
   struct State {
     MemoryBudget* budget;
     MemoryConsumer consumer;
     std::size_t bytes = 0;
+    std::size_t borrowed = 0;
   };
   std::shared_ptr<State> state_;
 };
@@ -139,6 +144,8 @@ class MemoryBudget {
     return {pool_, consumer, bytes};
   }
 
+  SharedMessages& messages() { return *messages_; }
+
   /// Of this reactor's accounts.
   std::size_t reserved(MemoryConsumer by) const { return reserved_[static_cast<std::size_t>(by)]; }
   std::size_t waiting() const { return waiting_; }
@@ -173,6 +180,7 @@ class MemoryBudget {
 
   World& world_;
   std::shared_ptr<MemoryPool> pool_;
+  std::unique_ptr<SharedMessages> messages_;
   std::size_t reactor_ = 0;
   std::size_t spare_ = 0;  // taken from the pool for small accounts, and not in use
   std::array<std::size_t, kMemoryConsumers> reserved_{};

@@ -152,7 +152,13 @@ class Session {
       std::string channel;
       std::string payload;
     };
-    std::vector<Notification> notifications;
+    /// Consecutive notifications of one channel, which all its listeners share.
+    struct NotificationBatch {
+      std::vector<Notification> all;
+      runtime::Reservation memory;
+    };
+    using Notifications = std::vector<std::shared_ptr<const NotificationBatch>>;
+    Notifications notifications;
     /// The session is over, and why: the last that its client hears.
     std::optional<SqlError> end{};
   };

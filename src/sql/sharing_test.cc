@@ -24,8 +24,9 @@ using testing::Seen;
 
 std::string Told(Session& session) {
   std::string out;
-  for (const auto& one : session.TakeTold().notifications)
-    out += fmt::format("{}{}:{}", out.empty() ? "" : " ", one.channel, one.payload);
+  for (const auto& batch : session.TakeTold().notifications)
+    for (const auto& one : batch->all)
+      out += fmt::format("{}{}:{}", out.empty() ? "" : " ", one.channel, one.payload);
   return out;
 }
 

@@ -106,9 +106,9 @@ def frame(kind, flags, stream, payload):
     return struct.pack(">I", len(payload))[1:] + struct.pack(">BBI", kind, flags, stream) + payload
 
 
-def raw_calls(method, body, count, flags=1):
+def raw_calls(method, body, count, flags=1, package="etcdserverpb"):
     """A connection's bytes with `count` calls, each of one DATA frame."""
-    headers = {":method": "POST", ":scheme": "http", ":path": f"/etcdserverpb.{method}", "content-type": "application/grpc"}
+    headers = {":method": "POST", ":scheme": "http", ":path": f"/{package}.{method}", "content-type": "application/grpc"}
     block = b"".join(bytes([0, len(name)]) + name.encode() + bytes([len(value)]) + value.encode() for name, value in headers.items())
     calls = (frame(1, 4, stream, block) + frame(0, flags, stream, body) for stream in range(1, 2 * count, 2))
     return b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n" + frame(4, 0, 0, b"") + b"".join(calls)

@@ -21,6 +21,7 @@
 
 namespace coterie::door::admin {
 
+class FeedFollowers;
 class HistorySampler;
 class VerifyRuns;
 
@@ -41,6 +42,7 @@ struct AdminState {
   std::shared_ptr<VerifyRuns> verify_runs{};
   std::map<std::string, PendingLogin> logins{};   ///< by nonce
   std::map<std::size_t, node::LaneLoad> loads{};  ///< by reactor, as of an earlier /status
+  std::map<std::string, std::weak_ptr<FeedFollowers>> followers{};  ///< by keyspace
 };
 
 /// One request, whose client has the permission of its route. It outlives the handler.

@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "door/admin/call.h"
+#include "door/admin/feed_followers.h"
 #include "door/admin/file_caller.h"
 #include "door/common/change_json.h"
 #include "keyspace/files.h"
@@ -55,6 +56,17 @@ Result<files::FeedStart> DecodePosition(const Call& call, std::string position) 
   return files::DecryptScanPosition(*call.parts.files, FileCaller(call), std::move(position));
 }
 
+std::shared_ptr<FeedFollowers> JoinFollowers(const Call& call) {
+  auto& all = call.state.followers;
+  std::erase_if(all, [](const auto& one) { return one.second.expired(); });
+  std::shared_ptr<FeedFollowers> followers = all[call.name()].lock();
+  if (followers == nullptr) {
+    followers = std::make_shared<FeedFollowers>(call.node.world().executor());
+    all[call.name()] = followers;
+  }
+  return followers;
+}
+
 }  // namespace
 
 AsyncResponse ReadFeed(Call* call) {
@@ -88,12 +100,15 @@ AsyncResponse FollowFeed(Call* call) {
   page = co_await VisibleChanges(call, std::move(page));
   if (!page) co_return Refuse(page.error());
   client->BeginEvents("text/event-stream");
+  const std::shared_ptr<FeedFollowers> followers = JoinFollowers(*call);
   for (resilience::Backoff backoff(resilience::kPeerRetry);;) {
     if (page) {
       backoff.Reset();
       position = page->next();
       PrepareForClient(*call, start, *page);
-      co_await client->Send(EventsText(keyspace, *page));
+      // No follower keeps its copy of the page while it waits.
+      std::string text = EventsText(keyspace, std::exchange(*page, {}));
+      co_await client->Send(std::move(text));
     } else if (node::IsOver(page.error())) {
       co_await client->Send("event: error\ndata: " + ErrorJson(page.error()) + "\n");
       co_return net::HttpResponse{};
@@ -101,7 +116,7 @@ AsyncResponse FollowFeed(Call* call) {
       co_await runtime::Sleep(call->node.world().executor(), backoff.Next());
       if (auto anew = call->parts.feeds->Open(keyspace, position)) feed = std::move(anew);
     }
-    page = co_await (*feed)->Next(kPageBytes, call->Now() + kKeepaliveInterval);
+    page = co_await followers->Next(feed->get(), kPageBytes, call->Now() + kKeepaliveInterval);
     page = co_await VisibleChanges(call, std::move(page));
     // Who may read may be another by now: clients come again by themselves, and are asked.
     if (call->UsersRevision() != permitted_by) co_return net::HttpResponse{};

@@ -11,7 +11,7 @@ constexpr std::size_t kUnwatchedBytes = 16u << 10;
 
 Outbox::Outbox(runtime::World& world, runtime::Stream& stream)
     : stream_(stream), changed_(world.executor()) {
-  bytes_.reserve(kAnswerBytes);
+  bytes_.own().reserve(kAnswerBytes);
 }
 
 void Outbox::ChargeTo(const runtime::MemoryAccount& account) {
@@ -19,8 +19,16 @@ void Outbox::ChargeTo(const runtime::MemoryAccount& account) {
   memory_ = runtime::Reservation(account);
 }
 
+void Outbox::Append(const runtime::SharedMessage& message) {
+  if (account_) {
+    bytes_.Append(message, *account_);
+  } else {
+    bytes_.own() += message.ToString();
+  }
+}
+
 void Outbox::Count() {
-  memory_.Resize(unsent());
+  memory_.Resize(bytes_.own_bytes() + sending_own_);
   if (unread_ || (sending_ == 0 && bytes_.size() <= kUnwatchedBytes)) return;
   unread_.emplace(*account_, unsent(), [this] { stream_.Close(); });
 }
@@ -38,11 +46,12 @@ runtime::Task<void> Outbox::Write() {
       continue;
     }
     released_ = false;
-    std::string part = std::exchange(bytes_, {});
-    bytes_.reserve(kAnswerBytes);
+    runtime::SendQueue part = std::exchange(bytes_, {});
+    bytes_.own().reserve(kAnswerBytes);
     sending_ = part.size();
-    const Status written = co_await stream_.Write(std::move(part));
-    sending_ = 0;
+    sending_own_ = part.own_bytes();
+    const Status written = co_await part.WriteTo(stream_);
+    sending_ = sending_own_ = 0;
     broken_ = !written;
     unread_.reset();
     if (account_) Count();

@@ -6,6 +6,7 @@
 
 #include "runtime/memory_budget.h"
 #include "runtime/network.h"
+#include "runtime/send_queue.h"
 #include "runtime/sync.h"
 #include "runtime/world.h"
 
@@ -25,7 +26,9 @@ class Outbox {
   void ChargeTo(const runtime::MemoryAccount& account);
 
   /// Messages are appended here. Until the next suspension.
-  std::string& bytes() { return bytes_; }
+  std::string& bytes() { return bytes_.own(); }
+  /// Appends a message that other clients may get too.
+  void Append(const runtime::SharedMessage& message);
   /// The client may have, or waits for, what is there.
   void Release() {
     if (bytes_.empty()) return;
@@ -47,8 +50,9 @@ class Outbox {
   void Count();
 
   runtime::Stream& stream_;
-  std::string bytes_;
+  runtime::SendQueue bytes_;
   std::size_t sending_ = 0;
+  std::size_t sending_own_ = 0;  // of those bytes, the ones that are not shared
   bool released_ = false;
   bool broken_ = false;
   std::optional<runtime::MemoryAccount> account_;

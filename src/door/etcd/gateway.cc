@@ -260,13 +260,9 @@ class JsonStream final : public net::GrpcStream {
     co_return std::move(requests_[next_++]);
   }
   Task<void> Send(std::string message) override {
-    runtime::Reservation memory = net::ReserveIn(call_.context.memory);
-    memory.Resize(kGatewayCopies * message.size());
-    auto text = co_await Write(&shared_, method_.types, std::move(message));
-    std::string line =
-        text ? json::Object{{"result", json::Value::Raw(std::move(*text))}}.text() + '\n'
-             : ErrorEvent(Untranslatable(std::move(text.error())));
-    memory.Resize(0);
+    auto translation = message.size() <= kInlineBytesMax ? LineOf(std::move(message))
+                                                         : LargeLineOf(std::move(message));
+    std::string line = co_await std::move(translation);
     co_await SendLine(std::move(line));
   }
   Task<void> SendLine(std::string line) {
@@ -279,6 +275,24 @@ class JsonStream final : public net::GrpcStream {
   bool begun() const { return begun_; }
 
  private:
+  Task<std::string> LineOf(std::string message) {
+    runtime::Reservation memory = net::ReserveIn(call_.context.memory);
+    memory.Resize(kGatewayCopies * message.size());
+    auto text = co_await Write(&shared_, method_.types, std::move(message));
+    if (!text) co_return ErrorEvent(Untranslatable(std::move(text.error())));
+    co_return json::Object{{"result", json::Value::Raw(std::move(*text))}}.text() + '\n';
+  }
+  /// Watchers of one event share it while they wait for the translating thread.
+  Task<std::string> LargeLineOf(std::string bytes) {
+    runtime::World& world = shared_.keyspace.world();
+    const runtime::SharedMessage message = world.memory().messages().Share(std::move(bytes));
+    const runtime::MessageHold hold({world, runtime::MemoryConsumer::kEtcd}, message.body);
+    runtime::FanOutWindow::Turn turn(shared_.translations);
+    co_await turn.Wait();
+    co_await turn.Prepared(message.size());
+    co_return co_await LineOf(message.ToString());
+  }
+
   Shared& shared_;
   const Method& method_;
   Call& call_;

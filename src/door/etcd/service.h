@@ -11,6 +11,7 @@
 #include "door/etcd/errors.h"
 #include "door/etcd/etcd_door.h"
 #include "node/route/kv_client.h"
+#include "runtime/fan_out_window.h"
 #include "runtime/scope.h"
 #include "runtime/sync.h"
 
@@ -40,6 +41,7 @@ struct Shared {
       : keyspace(std::move(k)),
         options(std::move(o)),
         turns(keyspace.world().executor()),
+        translations(keyspace.world().executor()),
         wakeups(keyspace.world().metrics().counter(Metric::kWakeups, {"etcd"})),
         watchers(keyspace.world().memory().Charge(runtime::MemoryConsumer::kCatalogs)),
         leaderless(keyspace.world().executor()) {}
@@ -50,6 +52,7 @@ struct Shared {
   node::KvClient keyspace;
   EtcdDoorOptions options;
   Turns turns;
+  runtime::FanOutWindow translations;  ///< of large streamed messages to JSON
   Counter& wakeups;
   runtime::MemoryCharge watchers;             ///< of all streams
   runtime::Notification leaderless;           ///< see EndWithoutLeader

@@ -477,13 +477,11 @@ void Connection::Tell() {
     AppendNotice(wire_.out().bytes(), notice.severity, notice.what, encoding());
   }
   std::ranges::move(told.settings, std::back_inserter(changed_settings_));
-  std::size_t bytes = notifications_memory_.bytes();
-  for (const auto& one : told.notifications)
-    bytes += sizeof one + one.channel.size() + one.payload.size();
-  notifications_memory_.Resize(bytes);
+  for (const auto& batch : told.notifications) notification_bytes_ += batch->memory.bytes();
   std::ranges::move(told.notifications, std::back_inserter(notifications_));
+  notifications_memory_.Resize(std::span(notifications_).size_bytes());
   // They wait here until the transaction ends.
-  if (bytes > sql::Channels::kUntakenBytesMax && !told.end) {
+  if (notification_bytes_ > sql::Channels::kUntakenBytesMax && !told.end) {
     told.end = {.state = "53200",
                 .message = "terminating connection: its notifications are not taken"};
   }
@@ -492,11 +490,16 @@ void Connection::Tell() {
 
 void Connection::TellNotifications() {
   notifications_memory_.Resize(0);
-  for (const auto& [process, channel, payload] : std::exchange(notifications_, {})) {
-    MessageWriter(wire_.out().bytes(), 'A')
-        .Int32(process)
-        .Text(EncodeLossy(channel, encoding()))
-        .Text(EncodeLossy(payload, encoding()));
+  notification_bytes_ = 0;
+  for (const auto& batch : std::exchange(notifications_, {})) {
+    std::string messages;
+    for (const auto& [process, channel, payload] : batch->all) {
+      MessageWriter(messages, 'A')
+          .Int32(process)
+          .Text(EncodeLossy(channel, encoding()))
+          .Text(EncodeLossy(payload, encoding()));
+    }
+    wire_.out().Append(door_.world.memory().messages().Share(std::move(messages)));
   }
 }
 

@@ -147,7 +147,8 @@ class Connection final : public net::StreamServer::Connection {
   std::optional<std::string> held_tag_;
   std::vector<std::pair<std::string, std::string>> changed_settings_;
   std::map<std::string, std::string, std::less<>> reported_settings_;  // as the client knows them
-  std::vector<sql::Session::Told::Notification> notifications_;
+  sql::Session::Told::Notifications notifications_;
+  std::size_t notification_bytes_ = 0;
   runtime::Reservation notifications_memory_{wire_.account()};
   runtime::Waits waits_;
   runtime::Span span_;  // of a simple query, or of an Execute and the Sync that follows it

@@ -18,6 +18,7 @@
 #include "runtime/memory_budget.h"
 #include "runtime/network.h"
 #include "runtime/scope.h"
+#include "runtime/send_queue.h"
 #include "runtime/sync.h"
 #include "service/redis/blocked_client.h"
 #include "service/redis/executor.h"
@@ -48,10 +49,10 @@ class Connection final : public net::StreamServer::Connection {
 
   /// Queues a message that no command asked for; a client that does not take its messages is
   /// disconnected at push_bytes_max.
-  void Push(std::string_view message);
+  void Push(const runtime::SharedMessage& message);
   /// The same, but behind the replies to the commands that are under way.
   /// A blocking command may never reply, so it holds back only a message about its `own_write`.
-  void PushBehind(std::string_view message, bool own_write = false);
+  void PushBehind(const runtime::SharedMessage& message, bool own_write = false);
 
   /// Follows the connection's database to the newest map; `context().keyspace` is null when no
   /// keyspace has that number.
@@ -189,9 +190,12 @@ class Connection final : public net::StreamServer::Connection {
   bool HasRoomForReplies();
   /// Waits until it has, or until the client has read nearly all.
   runtime::Task<void> AwaitRoomForReplies();
+  /// Without the bodies of shared messages, which count by themselves.
   std::size_t HeldOutputBytes() const;
   /// Makes sure that so many bytes beside HeldOutputBytes() are reserved. False: they are not.
   bool ReserveOutput(std::size_t more);
+  /// Whether the client's limit and the budget allow it to queue `message`.
+  bool HasRoomForPush(const runtime::SharedMessage& message);
   void AccountOutput();
   void ExpectReading();
   /// Replaces the reply to `command`, which begins at `begin` in `out`, with an error if it is too
@@ -286,8 +290,8 @@ class Connection final : public net::StreamServer::Connection {
   std::vector<Request> suspended_;
   std::vector<std::size_t> suspended_at_;  // where in out_ their replies belong
   Executor* suspended_in_ = nullptr;
-  Instant unsent_since_;  // when the oldest reply in out_ was begun
-  std::string outbox_;    // may be written as it is
+  Instant unsent_since_;       // when the oldest reply in out_ was begun
+  runtime::SendQueue outbox_;  // may be written as it is
   std::size_t sending_bytes_ = 0;
   std::size_t sending_buffer_bytes_ = 0;  // held until all of it is written
   bool writing_ = false;

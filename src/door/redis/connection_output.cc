@@ -21,6 +21,12 @@ constexpr Duration kLingerPause = 2s;
 constexpr std::size_t kWriteMax = 1u << 20;
 constexpr std::size_t kSmallReplyBytes = 4u << 10;
 
+/// Many clients may get the same reply to such a command at once.
+bool ReadsStream(const Command* command) {
+  return command != nullptr &&
+         (command->id == CommandId::kXread || command->id == CommandId::kXreadgroup);
+}
+
 struct Discarding {
   explicit Discarding(runtime::Executor& executor) : ended(executor) {}
   std::size_t bytes = 0;
@@ -42,7 +48,7 @@ runtime::Task<void> Discard(runtime::Stream* stream, Discarding* state) {
 }  // namespace
 
 std::size_t Connection::HeldOutputBytes() const {
-  return (sending_bytes_ > 0 ? sending_buffer_bytes_ : 0) + outbox_.size() + out_.size() +
+  return (sending_bytes_ > 0 ? sending_buffer_bytes_ : 0) + outbox_.own_bytes() + out_.size() +
          behind_.size();
 }
 
@@ -99,10 +105,12 @@ void Connection::AppendCrossed(const Command& command, std::string_view reply,
 
 runtime::Task<void> Connection::Settle() {
   if (!held_.empty()) co_await Acknowledge();
-  if (outbox_.empty() && !out_.empty()) {
-    outbox_.swap(out_);
+  if (out_.size() >= runtime::kSharedMessageBytesMin && ReadsStream(last_command)) {
+    outbox_.Append(door_.world.memory().messages().Share(std::exchange(out_, {})), account_);
+  } else if (outbox_.empty() && !out_.empty()) {
+    outbox_.own().swap(out_);
   } else {
-    outbox_ += out_;
+    outbox_.own() += out_;
     out_.clear();
   }
   if (out_.capacity() > kUnrefusedBytes) out_.shrink_to_fit();
@@ -163,15 +171,17 @@ runtime::Task<void> Connection::Flush() {
   while (writing_) co_await written_.Wait();
   while (!outbox_.empty()) {
     writing_ = true;
-    std::string bytes = std::exchange(outbox_, {});
+    runtime::SendQueue bytes = std::exchange(outbox_, {});
     door_.stats.output_bytes += bytes.size();
-    sending_buffer_bytes_ = sending_bytes_ = bytes.size();
+    sending_bytes_ = bytes.size();
+    sending_buffer_bytes_ = bytes.own_bytes();
     if (sending_bytes_ > InputBuffer::kChunk) ExpectReading();
     while (sending_bytes_ > 0) {
       const std::size_t n = std::min(sending_bytes_, kWriteMax);
-      std::string part =
-          n == bytes.size() ? std::move(bytes) : bytes.substr(bytes.size() - sending_bytes_, n);
-      Status written = co_await stream_->Write(std::move(part));
+      auto write = n == bytes.size()
+                       ? bytes.WriteTo(*stream_)
+                       : bytes.WritePartTo(*stream_, bytes.size() - sending_bytes_, n);
+      Status written = co_await std::move(write);
       sending_bytes_ -= n;
       if (written) {
         AccountOutput();
@@ -179,7 +189,7 @@ runtime::Task<void> Connection::Flush() {
         continue;
       }
       sending_bytes_ = 0;
-      outbox_ = std::string();
+      outbox_ = {};
       AccountOutput();
       Close();
     }
@@ -196,30 +206,41 @@ runtime::Task<void> Connection::FlushPushes() {
   co_await Flush();
 }
 
-void Connection::Push(std::string_view message) {
-  if (closing_) return;
-  if (!user_->MayListen()) return Close();
-  // A message cannot be refused, and its publisher's request may be what fills the budget. So one
-  // subscriber's worth of unread output on this reactor needs no room there.
+bool Connection::HasRoomForPush(const runtime::SharedMessage& message) {
   const std::size_t bytes_max = door_.options.limits.push_bytes_max;
   const std::size_t bytes = output_bytes() + message.size();
-  const bool free = bytes <= kUnrefusedBytes || door_.output_bytes + message.size() <= bytes_max;
-  if (bytes > bytes_max || (!free && !ReserveOutput(message.size()))) {
+  if (bytes > bytes_max) return false;
+  if (bytes <= kUnrefusedBytes) return true;
+  const runtime::SharedMessages& shared = door_.world.memory().messages();
+  const bool borrows = !filtering_ && out_.empty() && shared.IsHeld(message);
+  const std::size_t more = message.size() - (borrows ? message.body->size() : 0);
+  // A small message must not cost the connection of a client that is reading a shared one.
+  const bool adds_body = message.body != nullptr && !borrows;
+  if (!adds_body && HeldOutputBytes() + more <= kUnrefusedBytes) return true;
+  // A message cannot be refused, and its publisher's request may be what fills the budget. So one
+  // subscriber's worth of unread output on this reactor needs no room there.
+  return door_.output_bytes + shared.held_bytes() + more <= bytes_max || ReserveOutput(more);
+}
+
+void Connection::Push(const runtime::SharedMessage& message) {
+  if (closing_) return;
+  if (!user_->MayListen()) return Close();
+  if (!HasRoomForPush(message)) {
     ++door_.stats.untaken;
     door_.world.log().Warn("redis", "client {} at {} does not take its messages: disconnected", id,
                            peer);
-    outbox_.clear();
+    outbox_ = {};
     return Close();
   }
   if (filtering_) {
-    pushed_ += message;  // not a reply: it is not left out
+    pushed_ += message.ToString();  // not a reply: it is not left out
     return;
   }
   if (!out_.empty()) {
-    out_ += message;  // behind the answer to the SUBSCRIBE that it came by
+    out_ += message.ToString();  // behind the answer to the SUBSCRIBE that it came by
     return AccountOutput();
   }
-  outbox_ += message;
+  outbox_.Append(message, account_);
   AccountOutput();
   if (writing_) ExpectReading();
   if (push_scheduled_ || writing_) return;  // whoever writes takes this, too
@@ -227,11 +248,11 @@ void Connection::Push(std::string_view message) {
   writers_.Spawn(FlushPushes());
 }
 
-void Connection::PushBehind(std::string_view message, bool own_write) {
+void Connection::PushBehind(const runtime::SharedMessage& message, bool own_write) {
   const bool waits = running_ || !suspended_.empty() || (own_write && in_blocking_command_);
   if (!waits || behind_.size() + message.size() > door_.options.limits.push_bytes_max)
     return Push(message);
-  behind_ += message;
+  behind_ += message.ToString();
   AccountOutput();
 }
 

@@ -40,21 +40,37 @@ std::set<std::string, std::less<>>& NamesOf(Connection& connection, Topic topic)
 /// Its name is kept by the connection and by the node, in three nodes of trees.
 std::size_t SubscriptionBytes(std::string_view name) { return 256 + (2 * name.size()); }
 
-/// A message as it goes to one connection, in its protocol.
-std::string Encoded(int protocol, std::initializer_list<std::string_view> parts) {
-  std::string out;
-  Reply reply(out, protocol);
-  reply.Push(parts.size());
-  for (const std::string_view part : parts) reply.Bulk(part);
-  return out;
-}
+/// A message that is encoded once for each version of the protocol.
+class EncodedPush {
+ public:
+  explicit EncodedPush(runtime::SharedMessages& shared) : shared_(shared) {}
+
+  /// `parts` are the same in every call.
+  void SendTo(Connection& connection, std::initializer_list<std::string_view> parts) {
+    const int protocol = connection.context().protocol;
+    runtime::SharedMessage& message = protocol == 2 ? resp2_ : resp3_;
+    if (message.size() == 0) {
+      std::string out;
+      Reply reply(out, protocol);
+      reply.Push(parts.size());
+      for (const std::string_view part : parts) reply.Bulk(part);
+      message = shared_.Share(std::move(out));
+    }
+    connection.Push(message);
+  }
+
+ private:
+  runtime::SharedMessages& shared_;
+  runtime::SharedMessage resp2_, resp3_;
+};
 
 }  // namespace
 
 Publisher::Publisher(runtime::World& world, NodeId self, node::Transport* transport,
                      std::function<std::vector<NodeId>()> other_nodes,
                      std::function<bool()> numbered, runtime::MemoryCharge memory)
-    : self_(self),
+    : shared_(world.memory().messages()),
+      self_(self),
       transport_(transport),
       other_nodes_(std::move(other_nodes)),
       memory_(std::move(memory)),
@@ -151,8 +167,9 @@ std::size_t Publisher::DeliverToShard(std::string_view channel, std::string_view
   ++messages_;
   const auto found = shards_.find(channel);
   if (found == shards_.end()) return 0;
+  EncodedPush push(shared_);
   for (const auto& [id, connection] : found->second)
-    connection->Push(Encoded(connection->context().protocol, {"smessage", channel, message}));
+    push.SendTo(*connection, {"smessage", channel, message});
   return found->second.size();
 }
 
@@ -161,18 +178,19 @@ std::size_t Publisher::Deliver(std::string_view channel, std::string_view messag
   if (channel == Sentinel::kHelloChannel) sentinel_hello_seen_ = true;
   std::size_t receivers = 0;
   if (const auto found = channels_.find(channel); found != channels_.end()) {
+    EncodedPush push(shared_);
     for (const auto& [id, connection] : found->second) {
       if (!connection->user().MaySee(channel, message)) continue;
-      connection->Push(Encoded(connection->context().protocol, {"message", channel, message}));
+      push.SendTo(*connection, {"message", channel, message});
       ++receivers;
     }
   }
   for (const auto& [pattern, subscribed] : patterns_) {
     if (!GlobMatch(pattern, channel)) continue;
+    EncodedPush push(shared_);
     for (const auto& [id, connection] : subscribed) {
       if (!connection->user().MaySee(channel, message)) continue;
-      connection->Push(
-          Encoded(connection->context().protocol, {"pmessage", pattern, channel, message}));
+      push.SendTo(*connection, {"pmessage", pattern, channel, message});
       ++receivers;
     }
   }

@@ -10,6 +10,7 @@
 #include "door/redis/publish_sequence.h"
 #include "node/host/transport.h"
 #include "runtime/memory_pool.h"
+#include "runtime/shared_message.h"
 
 namespace coterie::door::redis {
 
@@ -66,6 +67,7 @@ class Publisher {
   void ReportCount(Topic topic, std::string_view name);
   std::size_t DeliverToShard(std::string_view channel, std::string_view message);
 
+  runtime::SharedMessages& shared_;
   NodeId self_;
   node::Transport* transport_;
   std::function<std::vector<NodeId>()> other_nodes_;

@@ -57,8 +57,9 @@ void DoorState::TellMonitors(const redis::Connection& from, const Command& comma
     AppendQuoted(line, word);
   }
   line += "\r\n";
+  const runtime::SharedMessage message = world.memory().messages().Share(std::move(line));
   for (const auto& [id, client] : connections)
-    if (client->monitors && client != &from) client->PushBehind(line);
+    if (client->monitors && client != &from) client->PushBehind(message);
 }
 
 // -- MEMORY

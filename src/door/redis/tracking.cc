@@ -441,7 +441,7 @@ void Tracking::Tell(Connection& client, const std::vector<std::string_view>* key
       reply.Push(2);
       reply.Bulk("tracking-redir-broken");
       reply.Integer(static_cast<std::int64_t>(options.redirect));
-      return client.PushBehind(out);
+      return client.PushBehind({.head = std::move(out)});
     }
     told = found->second;
   }
@@ -458,7 +458,8 @@ void Tracking::Tell(Connection& client, const std::vector<std::string_view>* key
     reply.Array(keys->size());
     for (const std::string_view key : *keys) reply.Bulk(key);
   }
-  told->PushBehind(out, own_write && told == &client);
+  told->PushBehind(door_.world.memory().messages().Share(std::move(out)),
+                   own_write && told == &client);
 }
 
 }  // namespace coterie::door::redis

@@ -1,4 +1,4 @@
-coterie_library(coterie_node_events SOURCES event_keyspaces.cc shredding.cc
+coterie_library(coterie_node_events SOURCES event_keyspaces.cc shared_polls.cc shredding.cc
   DEPS coterie_model_events coterie_security coterie_node_control coterie_node_host coterie_node_route coterie_keyspace coterie_placement coterie_runtime
        coterie_proto_coterie fmt::fmt)
 # Whole nodes, which stand above this room.

@@ -2,6 +2,7 @@
 
 #include <fmt/format.h>
 
+#include <functional>
 #include <utility>
 
 #include "base/feature.h"
@@ -29,6 +30,10 @@ bool IsIdempotent(const Request& request) {
          request.ask_case() >= Request::kRead;
 }
 }  // namespace
+
+EventKeyspaces::EventKeyspaces(Host host)
+    : host_(host),
+      polls_(host.world.executor(), std::bind_front(&EventKeyspaces::AskShard, this)) {}
 
 runtime::Task<Result<ShardId>> EventKeyspaces::Find(std::string keyspace, Instant deadline) {
   for (;;) {
@@ -58,8 +63,9 @@ runtime::Task<Result<Reply>> EventKeyspaces::Ask(std::string keyspace, Request r
       !HasFeature(host_.control.map()->active_version, Feature::kEncryptedEvents)) {
     co_return Fail(ErrorCode::kUnimplemented, "Not before all nodes have been upgraded.");
   }
-  auto asked = request.has_shred() ? Shred(shard, request.shred(), deadline)
-                                   : AskShard(shard, &request, deadline);
+  auto asked = request.has_shred()            ? Shred(shard, request.shred(), deadline)
+               : SharedPolls::IsPoll(request) ? polls_.Await(shard, &request, deadline)
+                                              : AskShard(shard, &request, deadline);
   COT_CO_ASSIGN(Reply reply, co_await std::move(asked));
   while (!reply.to_seal().empty()) {
     events::Append* const append =

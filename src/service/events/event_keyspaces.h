@@ -9,6 +9,7 @@
 #include "node/kind/events.h"
 #include "node/route/shard_client.h"
 #include "runtime/world.h"
+#include "service/events/shared_polls.h"
 
 namespace coterie::node {
 
@@ -25,7 +26,7 @@ class EventKeyspaces final : public Events {
     Control& control;
     ShardClient& shards;
   };
-  explicit EventKeyspaces(Host host) : host_(host) {}
+  explicit EventKeyspaces(Host host);
 
   runtime::Task<Result<events::Reply>> Ask(std::string keyspace, events::Request request,
                                            Instant deadline) override;
@@ -51,6 +52,7 @@ class EventKeyspaces final : public Events {
   runtime::Task<Result<events::Reply>> Shred(ShardId shard, events::Append shred, Instant deadline);
 
   const Host host_;
+  SharedPolls polls_;
 };
 
 }  // namespace coterie::node

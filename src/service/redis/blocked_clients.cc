@@ -18,6 +18,7 @@
 #include "model/redis/reply/text.h"
 #include "model/redis/types/gather.h"
 #include "resilience/backoff.h"
+#include "runtime/fan_out_window.h"
 #include "service/redis/blocked_client.h"
 #include "service/redis/key_reservations.h"
 #include "service/redis/waiting.h"
@@ -128,7 +129,11 @@ struct BlockedClients::Waiter {
 };
 
 struct BlockedClients::Line {
+  Line(LineName line_name, runtime::Executor& executor)
+      : name(std::move(line_name)), readers(executor) {}
+
   const LineName name;
+  runtime::FanOutWindow readers;             // of XREAD, which all get the same entries
   std::map<std::uint64_t, Waiter*> waiters;  // by arrival
   // What the key held by the last news, less what was taken of it here since.
   ObjectType type = ObjectType::kNone;
@@ -149,7 +154,7 @@ class BlockedClients::Place {
     for (const LineName& name : waiter.lines) {
       auto& line = owner_.lines_[name];
       const bool first = line == nullptr;
-      if (first) line = std::make_unique<Line>(name);
+      if (first) line = std::make_unique<Line>(name, owner_.world_.executor());
       line->waiters.emplace(waiter.number, &waiter);
       // News of this key could come after that of a later key, or after the timeout.
       if (&name == waiter.ready && (line->count == 0 || line->type == waiter.type)) {
@@ -369,6 +374,14 @@ std::string BlockedClients::OperationOf(const Context& context, const Waiter& wa
 
 Task<std::string> BlockedClients::Try(Context context, Waiter* waiter) {
   Line& line = *waiter->turn;  // there as long as somebody is in it
+  std::optional<runtime::FanOutWindow::Turn> reading;
+  if (context.command->id == CommandId::kXread) {
+    const Instant queued = world_.Now();
+    reading.emplace(line.readers);
+    co_await reading->Wait();
+    waiter->client.waited += world_.Now() - queued;
+    if (waiter->client.ended) co_return "";
+  }
   const std::uint64_t news = line.news;
   world_.metrics().counter(Metric::kWakeups, {"redis"}).Add();
   context.deadline = world_.Now() + waiter->patience;
@@ -388,6 +401,7 @@ Task<std::string> BlockedClients::Try(Context context, Waiter* waiter) {
     words = WithSource(*context.command, waiter->words, line.name.first);
     reply = co_await run_(context, std::move(words));
   }
+  if (reading) co_await reading->Prepared(reply.size());
   if (reply == kPopDeferred) co_return "";  // it keeps its turn
   if (waiter->type == ObjectType::kStream && reply.starts_with("-NOGROUP ")) {
     reply = "-NOGROUP the consumer group this client was blocked on no longer exists\r\n";

@@ -12,14 +12,41 @@ namespace coterie::sql {
 namespace {
 constexpr std::size_t kChannelBytesMax = 63;
 constexpr std::size_t kPayloadBytesMax = 7999;
+constexpr std::size_t kGuaranteedNotificationBytes = 1U << 20;
 
 /// A listener that keeps up must not lose its connection because others are short of memory.
 bool TryHoldNotifications(runtime::Reservation& memory, std::size_t bytes) {
-  constexpr std::size_t kGuaranteedBytes = 1U << 20;
-  if (bytes > std::max(kGuaranteedBytes, memory.bytes()))
+  if (bytes > std::max(kGuaranteedNotificationBytes, memory.bytes()))
     return memory.TryGrow(bytes - memory.bytes());
   memory.Resize(bytes);
   return true;
+}
+
+/// Queues one copy of a channel's notifications for all its listeners, or marks those that must
+/// end. The listener that is furthest behind is charged, since it is likely to keep them longest.
+void QueueNotifications(std::span<const Channels::Notification> all,
+                        const std::set<SessionState*>& listeners) {
+  std::size_t bytes = 0;
+  for (const auto& one : all) bytes += sizeof one + one.channel.size() + one.payload.size();
+  const SessionState* const slowest = std::ranges::max(listeners, {}, [](const SessionState* one) {
+    return std::pair(one->told_bytes, one->start.process);
+  });
+  const auto batch = std::make_shared<Session::Told::NotificationBatch>();
+  batch->all.assign(all.begin(), all.end());
+  batch->memory = runtime::Reservation(slowest->memory);
+  const bool fits =
+      slowest->told_bytes + bytes <= kGuaranteedNotificationBytes || batch->memory.TryGrow(bytes);
+  batch->memory.Resize(bytes);
+  const std::size_t bytes_max = fits ? Channels::kUntakenBytesMax : kGuaranteedNotificationBytes;
+  for (SessionState* const session : listeners) {
+    session->told_bytes += bytes;
+    if (session->told_bytes <= bytes_max &&
+        TryHoldNotifications(session->told_memory, session->told_memory.bytes() + sizeof batch)) {
+      session->told.notifications.push_back(batch);
+    } else {
+      session->told_bytes = Channels::kUntakenBytesMax + 1;
+    }
+  }
 }
 }  // namespace
 
@@ -93,19 +120,14 @@ const std::set<std::string>& Channels::Of(const SessionState* session) const {
 
 void Channels::Deliver(std::span<const Notification> all) {
   std::set<SessionState*> told;
-  for (const Notification& one : all) {
-    const auto listeners = listeners_.find(one.channel);
-    if (listeners == listeners_.end()) continue;
-    for (SessionState* const session : listeners->second) {
-      session->told_bytes += sizeof one + one.channel.size() + one.payload.size();
-      if (session->told_bytes <= kUntakenBytesMax &&
-          TryHoldNotifications(session->told_memory, session->told_bytes)) {
-        session->told.notifications.push_back(one);
-      } else {
-        session->told_bytes = kUntakenBytesMax + 1;
-      }
-      told.insert(session);
+  while (!all.empty()) {
+    std::size_t count = 1;
+    while (count < all.size() && all[count].channel == all.front().channel) ++count;
+    if (const auto found = listeners_.find(all.front().channel); found != listeners_.end()) {
+      QueueNotifications(all.first(count), found->second);
+      told.insert(found->second.begin(), found->second.end());
     }
+    all = all.subspan(count);
   }
   for (SessionState* const session : told) {
     if (session->told_bytes > kUntakenBytesMax) {
