@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "base/base64.h"
+#include "base/masked_json.h"
 #include "base/utf8.h"
 
 namespace coterie {
@@ -43,6 +44,17 @@ TEST(Base64Encoding, EachFormRefusesTheDigitsOfTheOther) {
   EXPECT_EQ(FromBase64Url("-_8"), "\xfb\xff");
   EXPECT_FALSE(FromBase64("-_8="));
   EXPECT_FALSE(FromBase64Url("+/8"));
+}
+
+TEST(MaskedJson, MasksNumbersOnlyOutsideStrings) {
+  const std::string json = R"(["",1.10,"a\"2.20","b\\",-3e0,"\\\"4.40",5])";
+  const MaskedJson masked(json);
+  EXPECT_EQ(masked.text(), R"(["",0.5,"a\"2.20","b\\",1.5,"\\\"4.40",5])");
+  EXPECT_EQ(masked.Restore(masked.text()), json);
+  EXPECT_EQ(MaskedJson("1.10").text(), "0.5");
+  for (const char* unclosed : {"\"", "\"1.10\\", "\"\\\"1.10"}) {
+    EXPECT_EQ(MaskedJson(unclosed).text(), unclosed);
+  }
 }
 
 }  // namespace

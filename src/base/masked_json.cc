@@ -9,24 +9,34 @@
 namespace coterie {
 namespace {
 
+/// The offset behind the string that begins at `quote`, or the end if it is not closed.
+std::size_t EndOfJsonString(std::string_view json, std::size_t quote) {
+  for (;;) {
+    quote = json.find('"', quote + 1);
+    if (quote == std::string_view::npos) return json.size();
+    const std::size_t backslashes = quote - 1 - json.find_last_not_of('\\', quote - 1);
+    if (backslashes % 2 == 0) return quote + 1;
+  }
+}
+
 /// `json` with each token outside strings that begins like a number replaced by `replace(token)`.
 template <class Replace>
 std::string ReplaceNumbers(std::string_view json, const Replace& replace) {
   std::string out;
   out.reserve(json.size());
-  while (!json.empty()) {
-    std::size_t size = 1;
-    const bool number = json[0] == '-' || (json[0] >= '0' && json[0] <= '9');
-    if (number) {
-      size = json.find_first_not_of("0123456789+-.eE");
-    } else if (json[0] == '"') {
-      while (size < json.size() && json[size] != '"') size += json[size] == '\\' ? 2 : 1;
-      ++size;
+  std::size_t copied = 0;
+  for (std::size_t at = 0; at < json.size();) {
+    const char first = json[at];
+    if (first == '-' || (first >= '0' && first <= '9')) {
+      out += json.substr(copied, at - copied);
+      copied = std::min(json.find_first_not_of("0123456789+-.eE", at), json.size());
+      out += replace(json.substr(at, copied - at));
+      at = copied;
+    } else {
+      at = first == '"' ? EndOfJsonString(json, at) : at + 1;
     }
-    const std::string_view token = json.substr(0, size);
-    number ? out += replace(token) : out += token;
-    json.remove_prefix(token.size());
   }
+  out += json.substr(copied);
   return out;
 }
 
