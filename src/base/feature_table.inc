@@ -156,6 +156,7 @@ COT_FEATURE(kSqlNames, 12)  // definitions have `exact_names`, and objects `foll
 COT_FEATURE(kSqlExactGrants, 12)  // a grant implies no more than it does in PostgreSQL
 COT_FEATURE(kSqlValueRecords, 12)  // indexes that record what they have computed for each row
 COT_FEATURE(kSqlKeyTypes, 12)  // B-trees compare as their operator class does
+COT_FEATURE(kEventRuns, 12)  // the events of an append share engine records
 COT_FEATURE(kSqlAmcheck, 12)  // the extension amcheck
 COT_FEATURE(kSqlInsertLogs, 12)  // a table with an outbox logs its inserts
 COT_FEATURE(kSqlRowVersions, 12)  // rows end with their xmin

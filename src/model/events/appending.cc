@@ -12,6 +12,7 @@ namespace coterie::events {
 
 namespace {
 constexpr std::int64_t kSomeOfIt = -1;
+constexpr std::size_t kRecordOverheadBytes = 80;  // about what a pack adds to an event
 
 Conflict ConflictOf(const std::string& name, const StreamRecord& stream, std::int64_t expected) {
   Conflict conflict;
@@ -23,19 +24,25 @@ Conflict ConflictOf(const std::string& name, const StreamRecord& stream, std::in
   return conflict;
 }
 
-/// But for its place. `given` is used up.
-Event EventOf(NewEvent& given, const Write& write, const Append& append) {
+/// The fields that all events of a write share.
+Event EventOf(const Write& write, const Append& append, std::uint64_t at_ms) {
   Event event;
   event.set_stream(write.stream());
-  event.set_id(given.id());
-  *event.mutable_type() = std::move(*given.mutable_type());
-  event.set_json(given.json());
-  *event.mutable_data() = std::move(*given.mutable_data());
-  *event.mutable_metadata() = std::move(*given.mutable_metadata());
+  event.set_at_ms(at_ms);
   event.set_door(append.door());
   event.set_user(append.user());
   event.set_sealed(write.sealed());
   return event;
+}
+
+/// Uses up `given`, except for its correlation.
+void MoveInto(Event& event, NewEvent& given) {
+  event.mutable_id()->swap(*given.mutable_id());
+  event.mutable_type()->swap(*given.mutable_type());
+  event.set_json(given.json());
+  event.mutable_data()->swap(*given.mutable_data());
+  event.clear_metadata();
+  if (!given.metadata().empty()) event.mutable_metadata()->swap(*given.mutable_metadata());
 }
 }  // namespace
 
@@ -80,6 +87,20 @@ Result<std::optional<std::int64_t>> Applier::FindRepeated(const StreamRecord& st
   return at;
 }
 
+// The run may not be in the engine yet, so this cannot seek. The first read finds it, unless the
+// client repeats only a part of an append.
+Result<std::uint64_t> Applier::PositionOf(std::uint64_t slot, std::uint64_t revision) const {
+  for (std::uint64_t ahead = 0; ahead < kRunMax; ++ahead) {
+    COT_ASSIGN(const auto value, rows_.Get(layout::PlaceKey(slot, revision + ahead)));
+    if (!value) continue;
+    std::vector<Place> run;
+    COT_TRY(DecodePlaces(revision + ahead, *value, run));
+    if (ahead >= run.size()) break;
+    return run[run.size() - 1 - (COT_EVENTS_MUTANT(kRepeatRunEnd) ? 0 : ahead)].position;
+  }
+  return Fail(ErrorCode::kCorruptState, "events: an id without its event");
+}
+
 /// The answer that was given then.
 Result<Reply> Applier::Repeated(const Append& append, const std::vector<std::int64_t>& at) {
   Reply reply;
@@ -88,10 +109,9 @@ Result<Reply> Applier::Repeated(const Append& append, const std::vector<std::int
     const auto last =
         static_cast<std::uint64_t>(at[static_cast<std::size_t>(i)] + write.events_size() - 1);
     COT_ASSIGN(const Kept* stream, StreamOf(write.stream()));
-    COT_ASSIGN(const auto place, rows_.Get(layout::PlaceKey(stream->record.slot(), last)));
-    if (!place) return Fail(ErrorCode::kCorruptState, "events: an id without its event");
+    COT_ASSIGN(const std::uint64_t position, PositionOf(stream->record.slot(), last));
     reply.add_revisions(last);
-    reply.set_position(layout::NumberIn(*place));
+    reply.set_position(position);
   }
   return reply;
 }
@@ -121,9 +141,9 @@ Result<Reply> Applier::KeepSnapshot(Append& snapshot, std::uint64_t at_ms) {
   std::string key = layout::NameKey(layout::kSnapshots, write.stream());
   COT_ASSIGN(const auto kept, rows_.Read<Event>(key));
   if (kept && kept->revision() > revision) return reply;
-  Event event = EventOf(*write.mutable_events(0), write, snapshot);
+  Event event = EventOf(write, snapshot, at_ms);
+  MoveInto(event, *write.mutable_events(0));
   event.set_revision(revision);
-  event.set_at_ms(at_ms);
   rows_.Put(std::move(key), event.SerializeAsString());
   return reply;
 }
@@ -159,9 +179,10 @@ Result<Reply> Applier::Run(Append& append, std::uint64_t at_ms) {
     return reply;
   }
   shard_.set_newest_ms(std::max(shard_.newest_ms(), at_ms));
+  const auto run_events = static_cast<int>(std::clamp(append.run_events(), 1u, kRunMax));
   for (Write& write : *append.mutable_writes()) {
-    for (NewEvent& event : *write.mutable_events()) {
-      COT_TRY(Add(event, write, append));
+    for (int begin = 0; begin < write.events_size(); begin += run_events) {
+      COT_TRY(AddRun(write, begin, std::min(begin + run_events, write.events_size()), append));
     }
     COT_TRY(Rule(write));
     COT_ASSIGN(Kept* const stream, StreamOf(write.stream()));
@@ -172,7 +193,7 @@ Result<Reply> Applier::Run(Append& append, std::uint64_t at_ms) {
   return reply;
 }
 
-Status Applier::Add(NewEvent& given, const Write& write, const Append& append) {
+Status Applier::AddRun(Write& write, int begin, int end, const Append& append) {
   const std::string& name = write.stream();
   COT_ASSIGN(Kept* const stream, StreamOf(name));
   GiveSlot(*stream);
@@ -182,50 +203,86 @@ Status Applier::Add(NewEvent& given, const Write& write, const Append& append) {
     if (COT_EVENTS_MUTANT(kReuseRevisions)) record.set_next(0);
     record.set_born(record.next());
   }
-  const bool skips = COT_EVENTS_MUTANT(kSkipPositions) && shard_.last() % 7 == 6;
-  const std::uint64_t position = shard_.last() + (skips ? 2 : 1);
-  const std::uint64_t revision = record.next();
-  const std::uint64_t slot = record.slot();
-  record.set_next(revision + 1);
-  shard_.set_last(position);
-
-  Event event = EventOf(given, write, append);
-  event.set_position(position);
-  event.set_revision(revision);
-  event.set_at_ms(shard_.newest_ms());
-  EventRecord stored;
-  stored.set_event(event.SerializeAsString());
-  const bool unchained = COT_EVENTS_MUTANT(kUnchained) && position % 5 == 0;
-  stored.set_chain(ChainOf(unchained ? "" : shard_.chain(), DigestOf(stored.event())));
-  stored.set_at_ms(event.at_ms());
-  shard_.set_chain(stored.chain());
-
-  rows_.Put(layout::PlaceKey(slot, revision), layout::Number(position));
-  rows_.Put(layout::IdKey(slot, given.id()), layout::Number(revision));
+  if (COT_EVENTS_MUTANT(kSkipPositions) && shard_.last() % 7 == 6)
+    shard_.set_last(shard_.last() + 1);
   const std::string_view category = CategoryOf(name);
-  if (!category.empty()) {
-    COT_TRY(AddToIndex(std::string(kOfCategory).append(category), position, stored));
+  LastIndex of_category{kOfCategory};
+  LastIndex of_type{kOfType};
+  LastIndex of_correlation{kOfCorrelation};
+  Event event = EventOf(write, append, shard_.newest_ms());
+  EventRecord stored;
+  stored.set_at_ms(event.at_ms());
+  PackBuilder pack;
+  for (int i = begin; i < end; ++i) {
+    NewEvent& given = *write.mutable_events(i);
+    const std::uint64_t position = shard_.last() + 1;
+    shard_.set_last(position);
+    MoveInto(event, given);
+    event.set_position(position);
+    event.set_revision(AddPlace(*stream));
+    rows_.Put(layout::IdKey(record.slot(), event.id()), layout::Number(event.revision()));
+
+    event.SerializeToString(stored.mutable_event());
+    if (COT_EVENTS_MUTANT(kUnchained) && position % 5 == 0) shard_.clear_chain();
+    ExtendChain(*shard_.mutable_chain(), stored.event());
+    stored.set_chain(shard_.chain());
+
+    stored.clear_places();
+    if (!category.empty()) COT_TRY(AddToIndex(of_category, category, stored));
+    const bool forgets = COT_EVENTS_MUTANT(kForgetIndex) && position % 5 == 0;
+    if (!event.type().starts_with('$') && !forgets)
+      COT_TRY(AddToIndex(of_type, event.type(), stored));
+    if (!given.correlation().empty()) {
+      COT_TRY(AddToIndex(of_correlation, given.correlation(), stored));
+    }
+    if (!pack.empty() && pack.bytes() + stored.event().size() > append.pack_bytes()) {
+      EndPack(pack, position - 1);
+    }
+    if (pack.empty() && i + 1 < end) {
+      // The other events are probably of about this size.
+      const std::size_t each = stored.event().size() + kRecordOverheadBytes;
+      pack.Reserve(std::min(each * static_cast<std::size_t>(end - i),
+                            append.pack_bytes() + kRecordOverheadBytes));
+    }
+    pack.Add(stored);
   }
-  const bool forgets = COT_EVENTS_MUTANT(kForgetIndex) && position % 5 == 0;
-  if (!event.type().starts_with('$') && !forgets) {
-    COT_TRY(AddToIndex(std::string(kOfType).append(event.type()), position, stored));
-  }
-  if (!given.correlation().empty()) {
-    COT_TRY(AddToIndex(std::string(kOfCorrelation).append(given.correlation()), position, stored));
-  }
-  batch_.Put(layout::EventKey(position), stored.SerializeAsString());
+  EndPack(pack, shard_.last());
+  EndRun();
   return Ok();
 }
 
-Status Applier::AddToIndex(std::string name, std::uint64_t position, EventRecord& record) {
-  COT_ASSIGN(Kept* const index, StreamOf(name));
-  GiveSlot(*index);
-  const std::uint64_t number = index->record.next();
-  index->record.set_next(number + 1);
-  rows_.Put(layout::PlaceKey(index->record.slot(), number), layout::Number(position));
-  record.add_places(index->record.slot());
-  record.add_places(number);
+std::uint64_t Applier::AddPlace(Kept& stream) {
+  if (stream.run.empty()) in_run_.push_back(&stream);
+  stream.run.push_back({.position = shard_.last()});
+  const std::uint64_t number = stream.record.next();
+  stream.record.set_next(number + 1);
+  return number;
+}
+
+Status Applier::AddToIndex(LastIndex& index, std::string_view name, EventRecord& record) {
+  if (index.kept == nullptr || std::string_view(index.name).substr(index.prefix.size()) != name) {
+    COT_ASSIGN(index.kept, StreamOf(index.name.assign(index.prefix).append(name)));
+    GiveSlot(*index.kept);
+  }
+  record.add_places(index.kept->record.slot());
+  record.add_places(AddPlace(*index.kept));
   return Ok();
+}
+
+void Applier::EndPack(PackBuilder& pack, std::uint64_t last) {
+  batch_.Put(layout::EventKey(last), pack.Take());
+  packs_.push_back(last);
+}
+
+void Applier::EndRun() {
+  for (Kept* const stream : in_run_) {
+    for (Place& place : stream->run) place.pack = *std::ranges::lower_bound(packs_, place.position);
+    rows_.Put(layout::PlaceKey(stream->record.slot(), stream->record.next() - 1),
+              EncodePlaces(stream->run));
+    stream->run.clear();
+  }
+  in_run_.clear();
+  packs_.clear();
 }
 
 /// What a write to "$$name" means for `name`.

@@ -3,6 +3,7 @@
 #include <cstdint>
 #include <map>
 #include <optional>
+#include <span>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -10,6 +11,7 @@
 #include "base/ids.h"
 #include "coterie/events.pb.h"
 #include "model/events/rows.h"
+#include "model/events/runs.h"
 #include "model/streams/applier.h"
 #include "storage/engine.h"
 
@@ -54,6 +56,7 @@ class Applier {
   struct Kept {
     StreamRecord record;
     bool changed = false;
+    std::vector<Place> run;  ///< its newest entries, until EndRun
   };
 
   // appending.cc
@@ -61,22 +64,39 @@ class Applier {
   /// Where a write was applied before, if all of it was; -1: some of it was.
   Result<std::optional<std::int64_t>> FindRepeated(const StreamRecord& stream, const Write& write);
   Result<Reply> Repeated(const Append& append, const std::vector<std::int64_t>& at);
-  Status Add(NewEvent& event, const Write& write, const Append& append);
-  Status AddToIndex(std::string name, std::uint64_t position, EventRecord& record);
+  Result<std::uint64_t> PositionOf(std::uint64_t slot, std::uint64_t revision) const;
+  /// Stores the events [begin, end) of `write`, which are used up, as one run.
+  Status AddRun(Write& write, int begin, int end, const Append& append);
+  /// Adds the newest event to a stream or an index, and returns its number there.
+  std::uint64_t AddPlace(Kept& stream);
+  /// The index that the previous event of the run was added to.
+  struct LastIndex {
+    std::string_view prefix;
+    std::string name{};
+    Kept* kept = nullptr;
+  };
+  Status AddToIndex(LastIndex& index, std::string_view name, EventRecord& record);
+  void EndPack(PackBuilder& pack, std::uint64_t last);
+  void EndRun();
   Status Rule(const Write& write);
   Result<Reply> KeepSnapshot(Append& snapshot, std::uint64_t at_ms);
   /// None: all that has to be sealed is.
   Result<std::optional<Reply>> FindUnsealed(const Append& append);
 
   // streams.cc
-  /// The stream as it is by now; one that never was has nothing in it. Good until the next call.
+  /// The stream as it is by now; one that never was has nothing in it. The pointer stays valid.
   Result<Kept*> StreamOf(const std::string& name);
   void GiveSlot(Kept& stream);
   /// Lets go of what is not to be kept any more.
   void Bound(const std::string& name, Kept& stream);
   Result<Reply> Run(const Trim& trim);
   Result<Reply> Run(const Encrypt& encrypt);
-  Status Remove(std::uint64_t slot, std::uint64_t number);
+  /// Removes the first `count` events of a stream's `run`.
+  Status Remove(std::uint64_t slot, std::span<const Place> run, std::size_t count);
+  /// For each slot, the greatest number that was removed from it.
+  using LastRemoved = std::map<std::uint64_t, std::uint64_t>;
+  Status RemoveFromPack(std::uint64_t slot, Place first, std::uint64_t last, LastRemoved& removed);
+  Status RemoveEvent(std::uint64_t slot, EventRecord& record, LastRemoved& removed);
 
   // subscriptions.cc
   Result<Reply> Run(PutSubscription& put);
@@ -89,6 +109,8 @@ class Applier {
   Rows rows_;
   storage::Batch batch_;  // events
   std::map<std::string, Kept, std::less<>> streams_;
+  std::vector<Kept*> in_run_;         // the stream and the indexes of the current run
+  std::vector<std::uint64_t> packs_;  // the last position of each of its packs
   std::uint64_t removed_events_ = 0;
   streams::State& delivered_;
   streams::Tail tail_;

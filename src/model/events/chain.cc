@@ -1,37 +1,42 @@
 #include "model/events/chain.h"
 
-#include <openssl/evp.h>
+#include <openssl/sha.h>
 
-#include <memory>
-
-#include "base/assert.h"
+#include <array>
 
 namespace coterie::events {
 
 namespace {
 
-/// Of both, one behind the other. To look SHA-256 up, as SHA256() does each time, costs more than
-/// the sum of an event.
-std::string SumOf(std::string_view first, std::string_view second) {
-  static EVP_MD* const sha256 = EVP_MD_fetch(nullptr, "SHA256", nullptr);
-  const std::unique_ptr<EVP_MD_CTX, decltype(&EVP_MD_CTX_free)> context(EVP_MD_CTX_new(),
-                                                                        EVP_MD_CTX_free);
-  std::string sum(static_cast<std::size_t>(EVP_MD_get_size(sha256)), '\0');
-  const bool done =
-      EVP_DigestInit_ex(context.get(), sha256, nullptr) == 1 &&
-      EVP_DigestUpdate(context.get(), first.data(), first.size()) == 1 &&
-      EVP_DigestUpdate(context.get(), second.data(), second.size()) == 1 &&
-      EVP_DigestFinal_ex(context.get(), reinterpret_cast<unsigned char*>(sum.data()), nullptr) == 1;
-  COT_ASSERT(done);
+using Sum = std::array<char, SHA256_DIGEST_LENGTH>;
+
+// OpenSSL 3.0's EVP interface allocates and frees a context for each sum, even if the caller reuses
+// its own, and an event needs two short sums. These functions work on the stack.
+#pragma GCC diagnostic push
+#pragma GCC diagnostic ignored "-Wdeprecated-declarations"
+Sum SumOf(std::string_view first, std::string_view second) {
+  SHA256_CTX context;
+  Sum sum;
+  SHA256_Init(&context);
+  SHA256_Update(&context, first.data(), first.size());
+  SHA256_Update(&context, second.data(), second.size());
+  SHA256_Final(reinterpret_cast<unsigned char*>(sum.data()), &context);
   return sum;
 }
+#pragma GCC diagnostic pop
+
+std::string_view BytesOf(const Sum& sum) { return {sum.data(), sum.size()}; }
 
 }  // namespace
 
-std::string DigestOf(std::string_view event) { return SumOf(event, {}); }
+std::string DigestOf(std::string_view event) { return std::string(BytesOf(SumOf(event, {}))); }
 
 std::string ChainOf(std::string_view before, std::string_view digest) {
-  return SumOf(before, digest);
+  return std::string(BytesOf(SumOf(before, digest)));
+}
+
+void ExtendChain(std::string& chain, std::string_view event) {
+  chain = BytesOf(SumOf(chain, BytesOf(SumOf(event, {}))));
 }
 
 }  // namespace coterie::events

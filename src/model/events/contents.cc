@@ -4,16 +4,18 @@
 
 #include <optional>
 #include <utility>
+#include <vector>
 
 #include "base/coding.h"
 #include "model/events/layout.h"
+#include "model/events/runs.h"
 #include "model/streams/layout.h"
 
 namespace coterie::events {
 
 namespace {
 
-constexpr int kRowsAtOnce = 1000;
+constexpr std::size_t kRowsAtOnce = 1000;
 constexpr std::size_t kBytesAtOnce = 256u << 10;
 constexpr std::size_t kStreamsMax = 10'000;  // that are remembered
 
@@ -64,12 +66,56 @@ std::string ContentsReader::KeyAfterSkipped(std::string_view key) const {
   return layout::EventKey(*skipped_) + '\0';
 }
 
+Status ContentsReader::VisitRow(std::string_view key, std::string_view stored, const Visit& visit) {
+  std::string row, name;
+  PutLengthPrefixed(row, key);
+  COT_ASSIGN(const std::string value, ValueOf(key, stored));
+  PutLengthPrefixed(row, value);
+  // Of the others some go with events that are let go.
+  bool stays = key.front() == layout::kMeta;
+  if (key.front() == layout::kEvents) {
+    name = fmt::format("event {}", layout::NumberIn(key));
+    COT_ASSIGN(const auto record, Parse<EventRecord>(value));
+    COT_ASSIGN(const auto event, Parse<Event>(record.event()));
+    COT_ASSIGN(stays, record.event().empty() ? Result<bool>(true) : Stays(event));
+  }
+  visit(name, {.kind = storage::BackupKind::kEventRow, .passing = !stays, .bytes = row});
+  return Ok();
+}
+
+Result<std::size_t> ContentsReader::VisitRecord(std::string_view key, std::string_view value,
+                                                const Visit& visit) {
+  if (key.front() == layout::kEvents) {
+    std::vector<std::string_view> records;
+    COT_TRY(DecodePack(layout::NumberIn(key), value, records));
+    std::uint64_t position = layout::NumberIn(key) - records.size();
+    for (const std::string_view record : records) {
+      if (++position > skipped_.value_or(0))
+        COT_TRY(VisitRow(layout::EventKey(position), record, visit));
+    }
+    return records.size();
+  }
+  if (key.front() == layout::kPlaces) {
+    std::vector<Place> places;
+    COT_TRY(DecodePlaces(layout::NumberIn(key), value, places));
+    std::uint64_t number = layout::NumberIn(key) + 1 - places.size();
+    const std::string prefix(key.substr(0, key.size() - sizeof number));
+    for (const Place& place : places) {
+      const std::string own_key = prefix + layout::Number(number++);
+      COT_TRY(VisitRow(own_key, layout::Number(place.position), visit));
+    }
+    return places.size();
+  }
+  COT_TRY(VisitRow(key, value, visit));
+  return std::size_t{1};
+}
+
 Result<bool> ContentsReader::ReadSome(const Visit& visit) {
   const auto at = engine_.Iterate(next_, {}, view_);
   std::size_t bytes = 0;
-  int rows = 0;
+  std::size_t rows = 0;
   for (at->SeekToFirst(); at->Valid(); at->Next()) {
-    if (++rows > kRowsAtOnce || bytes > kBytesAtOnce) {
+    if (rows >= kRowsAtOnce || bytes > kBytesAtOnce) {
       next_ = at->key();
       return true;
     }
@@ -82,20 +128,9 @@ Result<bool> ContentsReader::ReadSome(const Visit& visit) {
       COT_ASSIGN(const auto shard, Parse<ShardRecord>(at->value()));
       if (shard.slots() == 0) continue;  // nothing ever happened
     }
-    std::string row, name;
-    PutLengthPrefixed(row, at->key());
-    COT_ASSIGN(const std::string value, ValueOf(at->key(), at->value()));
-    PutLengthPrefixed(row, value);
-    bytes += row.size();
-    // Of the others some go with events that are let go.
-    bool stays = at->key().front() == layout::kMeta;
-    if (at->key().front() == layout::kEvents) {
-      name = fmt::format("event {}", layout::NumberIn(at->key()));
-      COT_ASSIGN(const auto record, Parse<EventRecord>(value));
-      COT_ASSIGN(const auto event, Parse<Event>(record.event()));
-      COT_ASSIGN(stays, record.event().empty() ? Result<bool>(true) : Stays(event));
-    }
-    visit(name, {.kind = storage::BackupKind::kEventRow, .passing = !stays, .bytes = row});
+    COT_ASSIGN(const std::size_t count, VisitRecord(at->key(), at->value(), visit));
+    rows += count;
+    bytes += at->key().size() + at->value().size();
   }
   COT_TRY(at->status());
   return false;

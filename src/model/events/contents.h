@@ -16,7 +16,8 @@ namespace coterie::events {
 
 /// Reads all rows of a keyspace of events as a backup has them, in steps: each a record of its key
 /// and its value, behind their lengths. What somebody has of a subscription is free in them; the
-/// log's own place is left out.
+/// log's own place is left out. Each event and each place is a row of its own, however it is
+/// stored, so a backup can be restored into a cluster of any version.
 class ContentsReader {
  public:
   /// Neither may change, and both outlive it. `view` null: the latest state.
@@ -34,6 +35,9 @@ class ContentsReader {
   Result<bool> ReadSome(const Visit& visit);
 
  private:
+  /// Visits the rows of one engine record, and returns how many it has.
+  Result<std::size_t> VisitRecord(std::string_view key, std::string_view value, const Visit& visit);
+  Status VisitRow(std::string_view key, std::string_view stored, const Visit& visit);
   /// False: it will be let go by itself.
   Result<bool> Stays(const Event& event);
   /// Where to continue if this row is left out; "": it is not.

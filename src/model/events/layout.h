@@ -20,7 +20,7 @@ inline constexpr char kStreams = 's';
 inline constexpr char kTrimmed = 'v';
 inline constexpr char kSubscriptions = 'u';
 
-/// An event by its position, or what a stream has at a number.
+/// The record that ends with this position, or with this number of a stream (runs.h).
 std::string EventKey(std::uint64_t position);
 std::string PlaceKey(std::uint64_t slot, std::uint64_t number);
 std::string IdKey(std::uint64_t slot, std::string_view id);

@@ -3,6 +3,7 @@
 #include <limits>
 
 #include "base/prefix_end.h"
+#include "model/events/finder.h"
 #include "model/events/layout.h"
 #include "model/events/store.h"
 #include "model/streams/layout.h"
@@ -20,6 +21,21 @@ constexpr std::size_t kGivenBytesMax = 4 * kReadBytesMax;
 std::unexpected<Error> Corrupt(const char* what) { return Fail(ErrorCode::kCorruptState, what); }
 
 std::size_t SizeOf(const Event& event) { return event.data().size() + event.metadata().size(); }
+
+/// The event that a subscription has at a number; none: it is not for its consumers.
+Result<std::optional<Event>> EventFor(Finder& finder, const SubscriptionRecord& subscription,
+                                      const StreamRecord& stream, const Matcher& matcher,
+                                      std::uint64_t number) {
+  Place place{.position = number};
+  if (!subscription.subscription().stream().empty()) {
+    COT_ASSIGN(const auto places, finder.PlacesFrom(stream.slot(), number));
+    if (places.empty()) return std::nullopt;
+    place = places.front();
+  }
+  COT_ASSIGN(auto event, finder.EventAt(place));
+  if (event && !matcher.Takes(*event)) event.reset();
+  return event;
+}
 }  // namespace
 
 Result<Reply> Store::PageOfStreams(const ListStreams& list) const {
@@ -116,20 +132,6 @@ Result<std::uint64_t> Store::CountNew(const Group& group) const {
   return fresh.second - std::min(fresh.first, fresh.second);
 }
 
-Result<std::optional<Event>> Store::EventFor(const SubscriptionRecord& subscription,
-                                             const StreamRecord& stream, const Matcher& matcher,
-                                             std::uint64_t number) const {
-  std::uint64_t position = number;
-  if (!subscription.subscription().stream().empty()) {
-    COT_ASSIGN(const auto place, engine_->Get(layout::PlaceKey(stream.slot(), number)));
-    if (!place) return std::nullopt;
-    position = layout::NumberIn(*place);
-  }
-  COT_ASSIGN(auto event, EventAt(position));
-  if (event && !matcher.Takes(*event)) event.reset();
-  return event;
-}
-
 Result<std::uint32_t> Store::SpanOf(const Group& group, std::uint32_t wanted, std::size_t consumers,
                                     std::uint64_t now_ms) const {
   COT_ASSIGN(const SubscriptionRecord subscription, SubscriptionOf(group));
@@ -142,12 +144,13 @@ Result<std::uint32_t> Store::SpanOf(const Group& group, std::uint32_t wanted, st
   COT_ASSIGN(const Matcher matcher, Matcher::Of(subscription.subscription().filter()));
   COT_ASSIGN(const StreamRecord stream, StreamOf(subscription.subscription().stream()));
   constexpr std::uint32_t kLookedAtMax = 500;
+  Finder finder(*engine_);
   std::uint32_t span = 0;
   std::size_t bytes = 0;
   const auto has_room = [&] { return wanted > 0 && span < kLookedAtMax && bytes < kReadBytesMax; };
   const auto look_at = [&](std::uint64_t number) -> Status {
     ++span;
-    COT_ASSIGN(const auto event, EventFor(subscription, stream, matcher, number));
+    COT_ASSIGN(const auto event, EventFor(finder, subscription, stream, matcher, number));
     if (!event) return Ok();
     --wanted;
     bytes += SizeOf(*event);
@@ -169,12 +172,13 @@ Result<int> Store::FillEvents(const Group& group, Reply& reply) const {
   COT_ASSIGN(const SubscriptionRecord subscription, SubscriptionOf(group));
   COT_ASSIGN(const Matcher matcher, Matcher::Of(subscription.subscription().filter()));
   COT_ASSIGN(const StreamRecord stream, StreamOf(subscription.subscription().stream()));
+  Finder finder(*engine_);
   int looked_for = 0;
   std::size_t bytes = 0;
   for (Found& found : *reply.mutable_found()) {
     if (bytes >= kGivenBytesMax) break;
     ++looked_for;
-    COT_ASSIGN(auto event, EventFor(subscription, stream, matcher, found.number()));
+    COT_ASSIGN(auto event, EventFor(finder, subscription, stream, matcher, found.number()));
     if (!event) continue;
     bytes += SizeOf(*event);
     *found.mutable_event() = std::move(*event);
@@ -187,7 +191,14 @@ Result<std::optional<std::uint64_t>> Store::Aged(const std::string& name,
                                                  std::uint64_t now_ms) const {
   COT_ASSIGN(const StreamRecord stream, StreamOf(name));
   const std::uint64_t age_ms = stream.limits().max_age_ms();
-  if (age_ms == 0 || age_ms > now_ms) return std::nullopt;
+  if (age_ms == 0 || age_ms > now_ms || stream.first() == stream.next()) return std::nullopt;
+  // Usually even the oldest event is too young, which saves both searches.
+  Finder finder(*engine_);
+  COT_ASSIGN(const auto places, finder.PlacesFrom(stream.slot(), stream.first()));
+  if (!places.empty()) {
+    COT_ASSIGN(const EventRecord* const oldest, finder.RecordAt(places.front()));
+    if (oldest->at_ms() >= now_ms - age_ms) return std::nullopt;
+  }
   COT_ASSIGN(const std::uint64_t position, PositionAtTime(now_ms - age_ms));
   COT_ASSIGN(const std::uint64_t before, LastNumberUpto(stream, position - 1));
   if (before <= stream.first()) return std::nullopt;

@@ -18,6 +18,10 @@ enum class Mutant {
   kUnchained,        ///< a sum leaves out what came before
   kKeepSnapshot,     ///< a stream that begins anew has the snapshot of the one before
   kTakeUnsealed,     ///< a stream that is encrypted takes events as they come
+  kDropWholeRun,     ///< removing the first events of a run removes the places of all
+  kRemoveWholePack,  ///< removing an event removes the later ones of its pack
+  kEndAtKey,         ///< a read that ends inside a record misses that record
+  kRepeatRunEnd,     ///< a repeated part of an append gets the position of the run's last event
 };
 inline Mutant active_mutant = Mutant::kNone;
 }  // namespace coterie::events

@@ -41,7 +41,10 @@ INSTANTIATE_TEST_SUITE_P(
         Case{"ReuseRevisions", Mutant::kReuseRevisions},
         Case{"SkipPositions", Mutant::kSkipPositions}, Case{"ForgetIndex", Mutant::kForgetIndex},
         Case{"KeepRemoved", Mutant::kKeepRemoved}, Case{"Unchained", Mutant::kUnchained},
-        Case{"KeepSnapshot", Mutant::kKeepSnapshot}, Case{"TakeUnsealed", Mutant::kTakeUnsealed}),
+        Case{"KeepSnapshot", Mutant::kKeepSnapshot}, Case{"TakeUnsealed", Mutant::kTakeUnsealed},
+        Case{"DropWholeRun", Mutant::kDropWholeRun},
+        Case{"RemoveWholePack", Mutant::kRemoveWholePack}, Case{"EndAtKey", Mutant::kEndAtKey},
+        Case{"RepeatRunEnd", Mutant::kRepeatRunEnd}),
     [](const ::testing::TestParamInfo<Case>& info) { return info.param.name; });
 
 }  // namespace

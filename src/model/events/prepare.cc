@@ -3,15 +3,21 @@
 #include <fmt/format.h>
 #include <simdjson.h>
 
+#include <algorithm>
 #include <limits>
 #include <set>
 #include <string>
 #include <string_view>
+#include <utility>
+#include <vector>
 
+#include "base/coding.h"
+#include "base/knob.h"
 #include "base/masked_json.h"
 #include "json/writer.h"
 #include "model/events/applier.h"
 #include "model/events/ids.h"
+#include "model/events/runs.h"
 
 namespace coterie::events {
 
@@ -20,6 +26,9 @@ namespace {
 constexpr std::size_t kNameBytesMax = 1024;
 constexpr int kWritesMax = 100;
 constexpr int kEventsMax = 10'000;
+constexpr Knob kRunEvents("events.run_events", kRunMax);
+/// Reading one event loads its whole pack, and removing one rewrites it.
+constexpr Knob kPackBytes("events.pack_bytes", 16u << 10, 128);
 constexpr std::string_view kMetadata = "$metadata";
 constexpr std::string_view kTombstone = "$streamDeleted";
 
@@ -89,17 +98,19 @@ Status PrepareWrite(Write& write, int& events) {
   if (write.expected() < kAnything && write.expected() != kAStream) {
     return Bad("No such expectation of a stream.");
   }
-  std::set<std::string_view> ids;
+  std::vector<std::pair<std::uint64_t, std::uint64_t>> ids;
   for (NewEvent& event : *write.mutable_events()) {
     if (++events > kEventsMax) return Bad(fmt::format("More than {} events.", kEventsMax));
     if (event.id().size() != kIdBytes) return Bad("An event's id has 16 bytes.");
-    if (!ids.insert(event.id()).second) return Bad("Two events have the same id.");
+    ids.emplace_back(LoadFixed64(event.id().data()), LoadFixed64(event.id().data() + 8));
     if (event.type().empty() || event.type().size() > kNameBytesMax) {
       return Bad(fmt::format("An event's type has 1 to {} bytes.", kNameBytesMax));
     }
     Correlate(event);
   }
   if (ids.empty()) return Bad("There are no events.");
+  std::ranges::sort(ids);
+  if (std::ranges::adjacent_find(ids) != ids.end()) return Bad("Two events have the same id.");
   if (!write.stream().starts_with(kAbout) || write.removal() != Write::NOTHING) return Ok();
   if (write.events_size() != 1 || write.events(0).type() != kMetadata) {
     return Bad(fmt::format("'{}' takes one {} event at a time.", write.stream(), kMetadata));
@@ -143,6 +154,11 @@ Status Prepare(Request& request) {
     return Bad("From its snapshot on, one stream is read, forward, and as it is now.");
   }
   return Ok();
+}
+
+void StoreInRuns(Append& append) {
+  append.set_run_events(static_cast<std::uint32_t>(kRunEvents.value()));
+  append.set_pack_bytes(static_cast<std::uint32_t>(kPackBytes.value()));
 }
 
 void AddRemoval(const std::string& stream, std::int64_t expected, bool tombstone, std::string id,

@@ -13,6 +13,10 @@ namespace coterie::events {
 /// kInvalidArgument, kUnimplemented ($acl).
 Status Prepare(Request& request);
 
+/// Lets the events of each write share engine records. The command carries the sizes, so that all
+/// replicas write the same bytes. Requires: Feature::kEventRuns is active.
+void StoreInRuns(Append& append);
+
 /// Adds the end of a stream that is as `expected`: what there is of it goes, and after a tombstone
 /// nothing is appended to it any more. `id`: of the event that says so.
 void AddRemoval(const std::string& stream, std::int64_t expected, bool tombstone, std::string id,

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "model/events/chain.h"
+#include "model/events/finder.h"
 #include "model/events/layout.h"
 #include "model/events/mutants.h"
 #include "model/events/store.h"
@@ -42,21 +43,62 @@ class Page {
   std::size_t bytes_ = 0;
 };
 
-/// Runs over [begin, end) one way or the other, as long as there is room in the page; says where to
-/// go on.
-template <class Take>
-Status Walk(storage::Iterator& at, bool backward, std::uint64_t from, Page& page, Reply& reply,
-            const Take& take) {
-  reply.set_next(from);
-  backward ? at.SeekToLast() : at.SeekToFirst();
-  for (; at.Valid() && !page.IsFull(); backward ? at.Prev() : at.Next()) {
-    const std::uint64_t number = layout::NumberIn(at.key());
-    page.Look();
-    COT_TRY(take(number, at.value()));
-    reply.set_next(backward ? number - std::min<std::uint64_t>(number, 1) : number + 1);
+/// The `e` records, for Walk.
+struct AllEvents {
+  using Entry = std::string_view;
+  static constexpr auto kDecode = DecodePack;
+  static std::string KeyOf(std::uint64_t position) { return layout::EventKey(position); }
+  std::uint64_t next;  ///< behind the last entry
+};
+
+/// The `r` records of a stream or an index, for Walk.
+struct StreamPlaces {
+  using Entry = Place;
+  static constexpr auto kDecode = DecodePlaces;
+  std::string KeyOf(std::uint64_t number) const { return layout::PlaceKey(slot, number); }
+  std::uint64_t slot;
+  std::uint64_t next;
+};
+
+/// Runs over the entries [begin, end) one way or the other, as long as there is room in the page;
+/// says where to go on.
+template <class Records, class Take>
+Status Walk(const storage::Engine& engine, const Records& records, std::uint64_t begin,
+            std::uint64_t end, bool backward, Page& page, Reply& reply, const Take& take) {
+  if (begin >= end) return Ok();
+  // The record with the last entry may have a later key.
+  const std::uint64_t bound =
+      COT_EVENTS_MUTANT(kEndAtKey) ? end : std::min(end - 1 + kRunMax, records.next);
+  const auto at = engine.Iterate(records.KeyOf(begin), records.KeyOf(bound));
+  if (!backward) {
+    at->SeekToFirst();
+  } else if (bound == end) {
+    at->SeekToLast();
+  } else {
+    at->Seek(records.KeyOf(end - 1));
+    COT_TRY(at->status());
+    if (!at->Valid()) at->SeekToLast();
   }
-  reply.set_more(at.Valid());
-  return at.status();
+  std::vector<typename Records::Entry> entries;
+  for (; at->Valid(); backward ? at->Prev() : at->Next()) {
+    const std::uint64_t last = layout::NumberIn(at->key());
+    COT_TRY(Records::kDecode(last, at->value(), entries));
+    const std::uint64_t first = last + 1 - entries.size();
+    const std::uint64_t low = std::max(first, begin);
+    const std::uint64_t high = std::min(last + 1, end);
+    for (std::uint64_t i = 0; low + i < high; ++i) {
+      if (page.IsFull()) {
+        reply.set_more(true);
+        return Ok();
+      }
+      const std::uint64_t number = backward ? high - 1 - i : low + i;
+      page.Look();
+      COT_TRY(take(number, entries[number - first]));
+      reply.set_next(backward ? number - std::min<std::uint64_t>(number, 1) : number + 1);
+    }
+    if (backward ? low == begin : high == end) break;
+  }
+  return at->status();
 }
 
 }  // namespace
@@ -71,10 +113,10 @@ Result<Reply> Store::ReadAll(const events::Read& read) const {
       read.backward() ? std::min(read.from(), last) : std::max<std::uint64_t>(read.from(), 1);
   const std::uint64_t begin = read.backward() ? 1 : from;
   const std::uint64_t end = std::max(begin, (read.backward() ? from : last) + 1);
-  const auto at = engine_->Iterate(layout::EventKey(begin), layout::EventKey(end));
-  COT_TRY(Walk(*at, read.backward(), from, page, reply,
+  reply.set_next(from);
+  EventRecord record;
+  COT_TRY(Walk(*engine_, AllEvents{shard_.last() + 1}, begin, end, read.backward(), page, reply,
                [&](std::uint64_t position, std::string_view value) -> Status {
-                 EventRecord record;
                  Event event;
                  if (!Parse(value, record) || !Parse(record.event(), event)) {
                    return Corrupt("events: event");
@@ -115,13 +157,12 @@ Result<Reply> Store::ReadStream(const events::Read& read) const {
     if (bytes && !Parse(*bytes, *reply.mutable_snapshot())) return Corrupt("events: snapshot");
     if (bytes) begin = std::max(begin, reply.snapshot().revision() + 1);
   }
-  end = std::max(begin, end);
-  const auto at = engine_->Iterate(layout::PlaceKey(stream.slot(), begin),
-                                   layout::PlaceKey(stream.slot(), end));
-  const std::uint64_t from = read.backward() ? read.from() : begin;
-  COT_TRY(Walk(*at, read.backward(), from, page, reply,
-               [&](std::uint64_t number, std::string_view place) -> Status {
-                 COT_ASSIGN(auto event, EventAt(layout::NumberIn(place)));
+  reply.set_next(read.backward() ? read.from() : begin);
+  Finder finder(*engine_);
+  const StreamPlaces places{stream.slot(), stream.next()};
+  COT_TRY(Walk(*engine_, places, begin, end, read.backward(), page, reply,
+               [&](std::uint64_t number, Place place) -> Status {
+                 COT_ASSIGN(auto event, finder.EventAt(place));
                  if (event) page.Add(std::move(*event), number);
                  return Ok();
                }));
@@ -130,15 +171,16 @@ Result<Reply> Store::ReadStream(const events::Read& read) const {
 
 Result<Reply> Store::LastOfEach(const ReadLast& read) const {
   Reply reply;
+  Finder finder(*engine_);
   for (int i = 0; i < read.streams_size(); ++i) {
     COT_ASSIGN(const StreamRecord stream, StreamOf(read.streams(i)));
     StreamState& state = *reply.add_streams();
     state.set_next(stream.next());
     state.set_tombstone(stream.tombstone());
     if (stream.first() == stream.next()) continue;
-    COT_ASSIGN(const auto place, engine_->Get(layout::PlaceKey(stream.slot(), stream.next() - 1)));
-    if (!place) continue;  // of an index
-    COT_ASSIGN(auto event, EventAt(layout::NumberIn(*place)));
+    COT_ASSIGN(const auto places, finder.PlacesFrom(stream.slot(), stream.next() - 1));
+    if (places.empty()) continue;  // of an index
+    COT_ASSIGN(auto event, finder.EventAt(places.front()));
     if (!event) continue;
     Found& found = *reply.add_found();
     *found.mutable_event() = std::move(*event);
@@ -154,39 +196,33 @@ Result<std::uint64_t> Store::LastNumberUpto(const StreamRecord& stream,
   std::uint64_t high = stream.next();
   const auto at =
       engine_->Iterate(layout::PlaceKey(stream.slot(), low), layout::PlaceKey(stream.slot(), high));
+  std::vector<Place> run;
   while (low < high) {
     const std::uint64_t middle = low + (high - low) / 2;
     at->Seek(layout::PlaceKey(stream.slot(), middle));
     COT_TRY(at->status());
-    if (at->Valid() && layout::NumberIn(at->value()) <= position) {
-      low = layout::NumberIn(at->key()) + 1;
-    } else {
+    if (at->Valid()) COT_TRY(DecodePlaces(layout::NumberIn(at->key()), at->value(), run));
+    if (!at->Valid() || run.front().position > position) {
       high = middle;
+      continue;
     }
+    const auto later = static_cast<std::uint64_t>(
+        run.end() - std::ranges::upper_bound(run, position, {}, &Place::position));
+    low = std::max(low, layout::NumberIn(at->key()) + 1 - later);
+    if (later > 0) break;
   }
   return low;
-}
-
-Result<std::optional<Event>> Store::EventAt(std::uint64_t position) const {
-  COT_ASSIGN(const auto bytes, engine_->Get(layout::EventKey(position)));
-  EventRecord record;
-  std::optional<Event> event;
-  if (!bytes || !record.ParseFromString(*bytes)) return Corrupt("events: event");
-  if (record.event().empty()) return event;
-  if (!event.emplace().ParseFromString(record.event())) return Corrupt("events: event");
-  return event;
 }
 
 /// Of the first event of that time or later, or of the one to come.
 Result<std::uint64_t> Store::PositionAtTime(std::uint64_t at_ms) const {
   std::uint64_t low = 1;
   std::uint64_t high = shard_.last() + 1;
+  Finder finder(*engine_);
   while (low < high) {
     const std::uint64_t middle = low + (high - low) / 2;
-    COT_ASSIGN(const auto bytes, engine_->Get(layout::EventKey(middle)));
-    EventRecord record;
-    if (!bytes || !record.ParseFromString(*bytes)) return Corrupt("events: event");
-    if (record.at_ms() < at_ms) {
+    COT_ASSIGN(const EventRecord* const record, finder.RecordAt({.position = middle}));
+    if (record->at_ms() < at_ms) {
       low = middle + 1;
     } else {
       high = middle;
@@ -201,16 +237,26 @@ Result<Reply> Store::VerifyFrom(const Verify& verify) const {
   std::uint64_t done = verify.after();
   const auto at = engine_->Iterate(layout::EventKey(done + 1), layout::EventKey(shard_.last() + 1));
   at->SeekToFirst();
-  for (std::uint32_t looked = 0; at->Valid() && looked < kReadMax; at->Next(), ++looked) {
-    EventRecord record;
-    const bool read = Parse(at->value(), record);
-    const std::string digest = record.event().empty() ? record.digest() : DigestOf(record.event());
-    chain = ChainOf(chain, digest);
-    if (!read || layout::NumberIn(at->key()) != done + 1 || chain != record.chain()) {
-      reply.set_broken(done + 1);
-      return reply;
+  const auto broken = [&done] {
+    Reply found;
+    found.set_broken(done + 1);
+    return found;
+  };
+  std::vector<std::string_view> records;
+  EventRecord record;
+  for (std::uint32_t looked = 0; at->Valid() && looked < kReadMax;) {
+    const std::uint64_t last = layout::NumberIn(at->key());
+    const bool follows =
+        DecodePack(last, at->value(), records) && last > done && last - done <= records.size();
+    // Only the first record may begin earlier: a reader could be given entries that are skipped
+    // here.
+    if (!follows || (looked > 0 && last - done != records.size())) return broken();
+    for (; done < last && looked < kReadMax; ++done, ++looked) {
+      if (!Parse(records[records.size() - (last - done)], record)) return broken();
+      chain = ChainOf(chain, record.event().empty() ? record.digest() : DigestOf(record.event()));
+      if (chain != record.chain()) return broken();
     }
-    ++done;
+    if (done == last) at->Next();
   }
   COT_TRY(at->status());
   reply.set_more(at->Valid());

@@ -35,14 +35,14 @@ class Rows {
   void Delete(std::string key) { changed_[std::move(key)] = std::nullopt; }
 
   void MoveTo(storage::Batch& batch) {
-    for (auto& [key, value] : changed_) {
-      if (value) {
-        batch.Put(key, std::move(*value));
+    while (!changed_.empty()) {
+      auto row = changed_.extract(changed_.begin());
+      if (row.mapped()) {
+        batch.Put(std::move(row.key()), std::move(*row.mapped()));
       } else {
-        batch.Delete(key);
+        batch.Delete(std::move(row.key()));
       }
     }
-    changed_.clear();
   }
 
  private:

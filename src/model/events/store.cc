@@ -1,6 +1,10 @@
 #include "model/events/store.h"
 
+#include <google/protobuf/arena.h>
+
 #include <algorithm>
+#include <array>
+#include <cstddef>
 #include <tuple>
 
 #include "base/assert.h"
@@ -39,7 +43,6 @@ Result<std::vector<std::unique_ptr<model::StateMachine::Answer>>> Store::Apply(
   answers.reserve(commands.size());
   const std::pair last(upto, upto_term);
   Applier applier(*engine_, shard_, delivered_);
-  Request request;
   Changes changes;
   for (const Command& command : commands) {
     if (const auto part = DecodeImport(command.payload)) {
@@ -49,6 +52,10 @@ Result<std::vector<std::unique_ptr<model::StateMachine::Answer>>> Store::Apply(
       if (changed_) changed_({.everything = true});
       return answers;
     }
+    // An arena saves four allocations for each event.
+    alignas(std::max_align_t) std::array<char, 4096> first_block;
+    google::protobuf::Arena arena(first_block.data(), first_block.size());
+    Request& request = *google::protobuf::Arena::CreateMessage<Request>(&arena);
     const auto size = static_cast<int>(command.payload.size());
     if (!request.ParseFromArray(command.payload.data(), size)) {
       return Fail(ErrorCode::kCorruptState, "events: command");

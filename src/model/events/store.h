@@ -96,7 +96,6 @@ class Store final : public model::StateMachine {
   Result<Reply> ReadStream(const events::Read& read) const;
   Result<Reply> LastOfEach(const ReadLast& read) const;
   Result<std::uint64_t> LastNumberUpto(const StreamRecord& stream, std::uint64_t position) const;
-  Result<std::optional<Event>> EventAt(std::uint64_t position) const;
   Result<std::uint64_t> PositionAtTime(std::uint64_t at_ms) const;
   Result<Reply> VerifyFrom(const Verify& verify) const;
   // listing.cc
@@ -108,10 +107,6 @@ class Store final : public model::StateMachine {
   /// Where the next new one would be, and where there are no more.
   Result<std::pair<std::uint64_t, std::uint64_t>> NewFor(const SubscriptionRecord& subscription,
                                                          const streams::Deliveries& queue) const;
-  /// The event that a subscription has at a number; none: it is not for its consumers.
-  Result<std::optional<Event>> EventFor(const SubscriptionRecord& subscription,
-                                        const StreamRecord& stream, const Matcher& matcher,
-                                        std::uint64_t number) const;
 
   storage::Engine* engine_ = nullptr;
   ShardRecord shard_;

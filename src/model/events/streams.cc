@@ -7,6 +7,7 @@
 #include "base/prefix_end.h"
 #include "model/events/applier.h"
 #include "model/events/chain.h"
+#include "model/events/finder.h"
 #include "model/events/layout.h"
 #include "model/events/mutants.h"
 
@@ -53,8 +54,12 @@ Result<Reply> Applier::Run(const Trim& trim) {
   if (record.slot() == 0) return reply;
   record.set_first(std::max(record.first(), std::min(trim.before(), record.next())));
   const std::uint64_t end = std::min(record.first(), record.removed() + kRemovedMax);
-  for (std::uint64_t number = record.removed(); number < end; ++number) {
-    COT_TRY(Remove(record.slot(), number));
+  Finder finder(engine_);
+  for (std::uint64_t number = record.removed(); number < end;) {
+    COT_ASSIGN(const auto run, finder.PlacesFrom(record.slot(), number));
+    const std::size_t count = std::min<std::size_t>(run.size(), end - number);
+    if (count > 0) COT_TRY(Remove(record.slot(), run, count));
+    number += std::max<std::size_t>(count, 1);
   }
   record.set_removed(std::max(record.removed(), end));
   stream->changed = true;
@@ -92,30 +97,73 @@ Result<Reply> Applier::Run(const Encrypt& encrypt) {
   return Reply();
 }
 
+// A stream loses its oldest events first, and a run has events of one stream. So each `r` record of
+// the run, in an index too, loses its first entries.
+Status Applier::Remove(std::uint64_t slot, std::span<const Place> run, std::size_t count) {
+  LastRemoved removed;
+  for (std::size_t i = 0; i < count; ++i) {
+    if (i > 0 && run[i].pack == run[i - 1].pack) continue;
+    COT_TRY(RemoveFromPack(slot, run[i], run[count - 1].position, removed));
+  }
+  Finder finder(engine_);
+  for (const auto& [owner, number] : removed) {
+    std::span<const Place> rest;
+    if (count < run.size()) {
+      COT_ASSIGN(rest, finder.PlacesFrom(owner, number));
+      if (rest.empty()) return Fail(ErrorCode::kCorruptState, "events: an event without its place");
+      rest = rest.subspan(1);
+    }
+    std::string key = layout::PlaceKey(owner, number + rest.size());
+    if (rest.empty() || COT_EVENTS_MUTANT(kDropWholeRun)) {
+      rows_.Delete(std::move(key));
+    } else {
+      rows_.Put(std::move(key), EncodePlaces(rest));
+    }
+  }
+  return Ok();
+}
+
+/// Rewrites the pack of `first` without the events from there to the position `last`.
+Status Applier::RemoveFromPack(std::uint64_t slot, Place first, std::uint64_t last,
+                               LastRemoved& removed) {
+  std::string key = layout::EventKey(first.pack);
+  COT_ASSIGN(const auto value, rows_.Get(key));
+  if (!value) return Fail(ErrorCode::kCorruptState, "events: a place without its event");
+  std::vector<std::string_view> records;
+  COT_TRY(DecodePack(first.pack, *value, records));
+  if (COT_EVENTS_MUTANT(kRemoveWholePack)) last = first.pack;
+  PackBuilder pack;
+  EventRecord record;
+  std::uint64_t position = first.pack - records.size();
+  for (const std::string_view bytes : records) {
+    ++position;
+    if (!record.ParseFromArray(bytes.data(), static_cast<int>(bytes.size()))) {
+      return Fail(ErrorCode::kCorruptState, "events: event");
+    }
+    if (position >= first.position && position <= last) COT_TRY(RemoveEvent(slot, record, removed));
+    pack.Add(record);
+  }
+  rows_.Put(std::move(key), pack.Take());
+  return Ok();
+}
+
 /// What stays of an event is its place in the order, and its part of the chain.
-Status Applier::Remove(std::uint64_t slot, std::uint64_t number) {
-  std::string place = layout::PlaceKey(slot, number);
-  COT_ASSIGN(const auto position, engine_.Get(place));
-  if (!position) return Ok();
-  std::string key = layout::EventKey(layout::NumberIn(*position));
-  COT_ASSIGN(auto record, rows_.Read<EventRecord>(key));
+Status Applier::RemoveEvent(std::uint64_t slot, EventRecord& record, LastRemoved& removed) {
   Event event;
-  if (!record || !event.ParseFromString(record->event())) {
+  if (record.event().empty() || !event.ParseFromString(record.event())) {
     return Fail(ErrorCode::kCorruptState, "events: a place without its event");
   }
-  rows_.Delete(std::move(place));
   ++removed_events_;
   // An id may have been used again, and is the later event's then.
   std::string id = layout::IdKey(slot, event.id());
   COT_ASSIGN(const auto owner, rows_.Get(id));
-  if (owner && layout::NumberIn(*owner) == number) rows_.Delete(std::move(id));
-  for (int i = 0; i + 1 < record->places_size(); i += 2) {
-    rows_.Delete(layout::PlaceKey(record->places(i), record->places(i + 1)));
-  }
-  record->set_digest(DigestOf(record->event()));
-  record->clear_event();
-  record->clear_places();
-  rows_.Put(std::move(key), record->SerializeAsString());
+  if (owner && layout::NumberIn(*owner) == event.revision()) rows_.Delete(std::move(id));
+  removed[slot] = event.revision();
+  for (int i = 0; i + 1 < record.places_size(); i += 2)
+    removed[record.places(i)] = record.places(i + 1);
+  record.set_digest(DigestOf(record.event()));
+  record.clear_event();
+  record.clear_places();
   return Ok();
 }
 

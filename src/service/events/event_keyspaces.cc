@@ -63,6 +63,10 @@ runtime::Task<Result<Reply>> EventKeyspaces::Ask(std::string keyspace, Request r
       !HasFeature(host_.control.map()->active_version, Feature::kEncryptedEvents)) {
     co_return Fail(ErrorCode::kUnimplemented, "Not before all nodes have been upgraded.");
   }
+  if (request.has_append() &&
+      HasFeature(host_.control.map()->active_version, Feature::kEventRuns)) {
+    events::StoreInRuns(*request.mutable_append());
+  }
   auto asked = request.has_shred()            ? Shred(shard, request.shred(), deadline)
                : SharedPolls::IsPoll(request) ? polls_.Await(shard, &request, deadline)
                                               : AskShard(shard, &request, deadline);

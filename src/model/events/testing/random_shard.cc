@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <optional>
 #include <set>
 #include <utility>
 #include <vector>
@@ -29,8 +30,11 @@ class RandomShard {
  public:
   explicit RandomShard(std::uint64_t seed) : random_(seed) {
     COT_ASSERT(store_.Load(engine_).has_value());
+    COT_ASSERT(plain_.Load(plain_engine_).has_value());
     Subscribe("", 1);
     Subscribe("a-1", 0);
+    Subscribe("$et-t1", 0);
+    groups_.pop_back();  // only CompareLookups uses it
     Request request;
     request.mutable_encrypt()->set_prefix("b-");
     request.mutable_encrypt()->set_salt("salt");
@@ -48,10 +52,12 @@ class RandomShard {
       for (int i = 0; i < 3 && wrong_.empty(); ++i) Compare();
       if (wrong_.empty()) CompareTimes();
       if (wrong_.empty()) CompareSnapshot();
+      if (wrong_.empty()) CompareLookups();
       if (wrong_.empty()) Trim();
       if (!wrong_.empty()) wrong_ = fmt::format("step {}: {}", step, wrong_);
     }
     if (wrong_.empty()) Check();
+    if (wrong_.empty()) CompareBackups();
     return wrong_;
   }
 
@@ -92,20 +98,29 @@ class RandomShard {
 
   void AddEvents(Write& write) {
     write.set_sealed(IsEncrypted(write) && random_.Chance(0.9));
-    for (std::uint64_t n = 1 + random_.Below(3); n > 0; --n) {
+    for (std::uint64_t n = 1 + random_.Below(random_.Chance(0.1) ? 9 : 3); n > 0; --n) {
       NewEvent& event = *write.add_events();
       event.set_id(fmt::format("{:016}", ++ids_));
       event.set_type(AnyOf(std::vector<std::string>{"t1", "t2", "$system"}));
       event.set_data(std::string(random_.Below(100), 'd'));
+      if (random_.Chance(0.3)) event.set_metadata(event.id());
       if (random_.Chance(0.3)) event.set_correlation("x");
     }
+  }
+
+  /// An earlier append, or a part of it.
+  Request Repeat() {
+    Request request = sent_[random_.Below(sent_.size())];
+    auto& events = *request.mutable_append()->mutable_writes(0)->mutable_events();
+    if (events.size() > 1 && random_.Chance(0.3)) events.RemoveLast();
+    return request;
   }
 
   Request Next() {
     Request request;
     request.set_at_ms(now_ms_);
     if (random_.Chance(0.25)) return Delivery(std::move(request));
-    if (random_.Chance(0.1) && !sent_.empty()) return sent_[random_.Below(sent_.size())];
+    if (random_.Chance(0.1) && !sent_.empty()) return Repeat();
     if (random_.Chance(0.1)) {
       Write& write = *request.mutable_snapshot()->add_writes();
       write.set_stream(AnyOf(kNames));
@@ -115,6 +130,10 @@ class RandomShard {
       return request;
     }
     Append& append = *request.mutable_append();
+    if (random_.Chance(0.8)) {
+      append.set_run_events(static_cast<std::uint32_t>(2 + random_.Below(7)));
+      append.set_pack_bytes(static_cast<std::uint32_t>(random_.Below(1000)));
+    }
     if (random_.Chance(0.15)) {
       const std::string about = AnyOf(kNames);
       Write& write = *append.add_writes();
@@ -187,14 +206,23 @@ class RandomShard {
       COT_ASSERT(answers && !answers->empty());
       for (const auto& answer : *answers) {
         Judge(commands[done], static_cast<Answer&>(*answer).reply, index_ + done);
+        Request plain = commands[done];
+        if (plain.has_append()) plain.mutable_append()->clear_run_events();
+        ApplyPlain(plain.SerializeAsString(), index_ + done);
         ++done;
       }
     }
     index_ += commands.size();
   }
 
+  void ApplyPlain(const std::string& bytes, std::uint64_t index) {
+    const model::StateMachine::Command command{LogIndex(index), Term(1), bytes, false};
+    COT_ASSERT(plain_.Apply({&command, 1}, command.index, command.term).has_value());
+  }
+
   ErrorCode Import(const std::string& rows, bool last, std::uint64_t id) {
     const std::string bytes = EncodeImport({.id = id, .last = last, .rows = rows});
+    ApplyPlain(bytes, index_);
     const model::StateMachine::Command command{LogIndex(index_++), Term(1), bytes, true};
     const auto answers = store_.Apply({&command, 1}, command.index, command.term);
     COT_ASSERT(answers && answers->size() == 1);
@@ -203,6 +231,7 @@ class RandomShard {
 
   /// From now on it is another shard, with what a backup of the one before had.
   void BackUpAndRestore() {
+    CompareBackups();
     std::vector<std::string> parts(1);
     ContentsReader reader(engine_, nullptr);
     const auto take = [&](std::string_view, const storage::BackupRecord& record) {
@@ -213,6 +242,8 @@ class RandomShard {
     }
     COT_ASSERT(Import(parts.front(), true, ++backups_) == ErrorCode::kNotEmpty);
     engine_ = kv::testing::MapEngine();
+    plain_engine_ = kv::testing::MapEngine();
+    COT_ASSERT(plain_.Load(plain_engine_).has_value());
     COT_ASSERT(store_.Load(engine_).has_value());
     for (std::size_t i = 0; i < parts.size(); ++i) {
       const bool last = i + 1 == parts.size();
@@ -328,6 +359,60 @@ class RandomShard {
     return !name.empty() && (name[0] != '$' || name.starts_with("$$"));
   }
 
+  static std::string BackupOf(const storage::Engine& engine, std::optional<std::uint64_t> after) {
+    ContentsReader reader(engine, nullptr);
+    if (after) reader.SkipEventsTo(*after);
+    std::string all;
+    const auto take = [&](std::string_view name, const storage::BackupRecord& record) {
+      all.append(name).append(record.passing ? "?" : "!").append(record.bytes);
+    };
+    while (*reader.ReadSome(take)) {
+    }
+    return all;
+  }
+
+  void CompareBackups() {
+    const std::uint64_t after = random_.Below(naive_.log.size() + 1);
+    const bool same = BackupOf(engine_, {}) == BackupOf(plain_engine_, {}) &&
+                      BackupOf(engine_, after) == BackupOf(plain_engine_, after);
+    if (!same && wrong_.empty()) wrong_ = "the backup depends on the layout";
+  }
+
+  void CompareWithPlain(const Reply& reply, const Reply& plain) {
+    if (reply.SerializeAsString() == plain.SerializeAsString()) return;
+    wrong_ =
+        fmt::format("{}, but without runs {}", reply.ShortDebugString(), plain.ShortDebugString());
+  }
+
+  /// Reads that begin anywhere, and the events that subscriptions deliver.
+  void CompareLookups() {
+    if (naive_.log.empty()) return;
+    const auto any_number = [&] { return 1 + random_.Below(1 + random_.Below(naive_.log.size())); };
+    Request request;
+    events::Read& read = *request.mutable_read();
+    read.set_stream(AnyOf(kReadable));
+    read.set_backward(random_.Chance(0.5));
+    read.set_from(any_number() - 1);
+    read.set_count(static_cast<std::uint32_t>(random_.Below(6)));
+    if (random_.Chance(0.5)) read.set_upto(1 + random_.Below(naive_.log.size()));
+    CompareWithPlain(Read(request), *plain_.Read(request));
+    for (int i = 0; i < 2; ++i) request.mutable_read_last()->add_streams(AnyOf(kReadable));
+    CompareWithPlain(Read(request), *plain_.Read(request));
+
+    events::Group group;
+    group.set_stream(AnyOf(std::vector<std::string>{"", "a-1", "$et-t1"}));
+    group.set_group("g");
+    Reply given;
+    std::uint64_t number = any_number();
+    for (int i = 0; i < 5; ++i) {
+      given.add_found()->set_number(number);
+      number = number < naive_.log.size() && random_.Chance(0.7) ? number + 1 : any_number();
+    }
+    Reply plain = given;
+    COT_ASSERT(store_.FillEvents(group, given) && plain_.FillEvents(group, plain));
+    CompareWithPlain(given, plain);
+  }
+
   void CompareSnapshot() {
     Request request;
     request.mutable_read()->set_stream(AnyOf(kNames));
@@ -398,6 +483,8 @@ class RandomShard {
   Random random_;
   kv::testing::MapEngine engine_;
   Store store_;
+  kv::testing::MapEngine plain_engine_;
+  Store plain_;  // applies one command at a time, and stores no runs
   NaiveEvents naive_;
   std::vector<Group> groups_;
   std::vector<Request> sent_;

@@ -1,0 +1,150 @@
+// Claim: an append costs about one engine record for each event, reads cost one for each pack, and
+// a command without sizes writes the records of format version 11.
+#include "model/events/runs.h"
+
+#include <fmt/format.h>
+#include <gtest/gtest.h>
+
+#include "base/coding.h"
+#include "model/events/chain.h"
+#include "model/events/finder.h"
+#include "model/events/layout.h"
+#include "model/events/prepare.h"
+#include "model/events/store.h"
+#include "model/kv/test_support.h"
+
+namespace coterie::events {
+namespace {
+
+class EventRuns : public ::testing::Test {
+ protected:
+  void SetUp() override { ASSERT_TRUE(store.Load(engine)); }
+
+  void Apply(const Request& request) {
+    const std::string bytes = request.SerializeAsString();
+    const model::StateMachine::Command command{LogIndex(store.applied().value + 1), Term(1), bytes,
+                                               false};
+    ASSERT_TRUE(store.Apply({&command, 1}, command.index, command.term));
+  }
+
+  void AppendEvents(int count, int types = 1, bool in_runs = true) {
+    Request request;
+    Write& write = *request.mutable_append()->add_writes();
+    write.set_stream("order-1");
+    write.set_expected(kAnything);
+    for (int i = 0; i < count; ++i) {
+      NewEvent& event = *write.add_events();
+      event.set_id(fmt::format("{:016}", ++ids));
+      event.set_type(fmt::format("t{}", i % types));
+      event.set_data(std::string(100, 'd'));
+    }
+    ASSERT_TRUE(Prepare(request));
+    if (in_runs) StoreInRuns(*request.mutable_append());
+    Apply(request);
+  }
+
+  Reply VerifyAfter(const Reply& before = {}) const {
+    Request request;
+    request.mutable_verify()->set_after(before.next());
+    request.mutable_verify()->set_chain(before.chain());
+    return *store.Read(request);
+  }
+
+  kv::testing::MapEngine engine;
+  Store store;
+  int ids = 0;
+};
+
+TEST_F(EventRuns, OnlyIdsHaveARecordEach) {
+  AppendEvents(100);
+  EXPECT_EQ(engine.content().size(), 109u);
+}
+
+TEST_F(EventRuns, AlternatingTypesCostTwoRecordsEach) {
+  AppendEvents(100, 5);
+  EXPECT_EQ(engine.content().size(), 117u);
+}
+
+TEST_F(EventRuns, WithoutSizesTheRecordsAreThoseOfVersion11) {
+  AppendEvents(3, 1, /*in_runs=*/false);
+  std::string chain;
+  for (std::uint64_t position = 1; position <= 3; ++position) {
+    EventRecord record;
+    ASSERT_TRUE(record.ParseFromString(engine.content().at(layout::EventKey(position))));
+    chain = ChainOf(chain, DigestOf(record.event()));
+    EXPECT_EQ(record.chain(), chain);
+    for (std::uint64_t slot = 1; slot <= 3; ++slot) {
+      EXPECT_EQ(engine.content().at(layout::PlaceKey(slot, position - 1)),
+                layout::Number(position));
+    }
+  }
+  // SHA-256 of "abc".
+  EXPECT_EQ(Hex(ChainOf("a", "bc")),
+            "ba7816bf8f01cfea414140de5dae2223b00361a396177a9cb410ff61f20015ad");
+}
+
+TEST_F(EventRuns, AReadLoadsEachPackOnce) {
+  AppendEvents(100);
+  for (const bool backward : {false, true}) {
+    Request request;
+    request.mutable_read()->set_stream("order-1");
+    request.mutable_read()->set_count(100);
+    request.mutable_read()->set_backward(backward);
+    request.mutable_read()->set_from(backward ? 99 : 0);
+    engine.gets = 0;
+    EXPECT_EQ(store.Read(request)->found_size(), 100);
+    EXPECT_EQ(engine.gets, 3u) << "the stream and two packs";
+  }
+}
+
+TEST_F(EventRuns, FullRunsAreFoundBehindRemovedOnes) {
+  constexpr std::uint64_t kRemoved = 390;
+  AppendEvents(700);
+  Request request;
+  request.mutable_trim()->set_stream("order-1");
+  request.mutable_trim()->set_before(kRemoved);
+  Apply(request);
+  Apply(request);
+  request.mutable_read()->set_stream("$et-t0");
+  request.mutable_read()->set_backward(true);
+  Finder finder(engine);
+  for (std::uint64_t number = 0; number < 700; ++number) {
+    const auto places = finder.PlacesFrom(1, number);
+    request.mutable_read()->set_from(number);
+    const Reply reply = *store.Read(request);
+    ASSERT_EQ(places->empty(), number < kRemoved) << number;
+    ASSERT_EQ(reply.found().empty(), number < kRemoved) << number;
+    if (number < kRemoved) continue;
+    EXPECT_EQ(places->front().position, number + 1);
+    EXPECT_EQ(reply.found(0).event().revision(), number);
+  }
+}
+
+TEST_F(EventRuns, VerificationContinuesInsideAPack) {
+  AppendEvents(1010);
+  ASSERT_FALSE(engine.content().contains(layout::EventKey(kReadMax)));
+  const Reply first = VerifyAfter();
+  EXPECT_EQ(first.next(), kReadMax);
+  EXPECT_TRUE(first.more());
+  const Reply second = VerifyAfter(first);
+  EXPECT_EQ(second.next(), 1010u);
+  EXPECT_EQ(second.chain(), store.shard().chain());
+  EXPECT_FALSE(second.more());
+}
+
+TEST_F(EventRuns, VerificationNamesTheFirstDamagedEvent) {
+  for (int i = 0; i < 3; ++i) AppendEvents(10);
+  std::string& pack = engine.mutable_content().at(layout::EventKey(20));
+  pack[pack.find(fmt::format("{:016}", 14))] = 'x';
+  EXPECT_EQ(VerifyAfter().broken(), 14u);
+  while (!pack.empty()) {
+    pack.pop_back();
+    ASSERT_EQ(VerifyAfter().broken(), 11u) << pack.size();
+  }
+  engine.mutable_content().erase(layout::EventKey(20));
+  EXPECT_EQ(VerifyAfter().broken(), 11u);
+  EXPECT_EQ(Finder(engine).EventAt({.position = 15}).error().code, ErrorCode::kCorruptState);
+}
+
+}  // namespace
+}  // namespace coterie::events
