@@ -1,6 +1,6 @@
 find_package(simdjson REQUIRED)
 coterie_library(coterie_door_admin
-  SOURCES admin_door.cc backup.cc backup_schedules.cc buckets.cc cluster_json.cc declarations.cc encryption.cc events.cc faults.cc feed_followers.cc feeds.cc guard.cc health.cc json_text.cc key_operations.cc keyspaces.cc lost_records.cc mesh.cc mesh_keys.cc mesh_status.cc metrics.cc nodes.cc parse_promise.cc
+  SOURCES admin_door.cc backup.cc backup_schedules.cc buckets.cc cluster_json.cc declarations.cc encryption.cc events.cc faults.cc feeds.cc guard.cc health.cc json_text.cc key_operations.cc keyspaces.cc lost_records.cc mesh.cc mesh_keys.cc mesh_status.cc metrics.cc nodes.cc parse_promise.cc
           proven.cc proven_operations.cc queues.cc removals.cc routes.cc sagas.cc settings.cc shards.cc slow.cc status.cc streams.cc transactions.cc upgrade.cc users.cc table_grants.cc access_keys.cc logins.cc oidc_settings.cc views.cc
           browse_keys.cc browser.cc canonical_names.cc cluster.cc default_keyspace.cc jobs.cc other_nodes.cc placement_json.cc sql_query.cc
           cql_query.cc history.cc metric_history.cc objects.cc replace_keyspace.cc restore_progress.cc shard_tables.cc sizes.cc statements.cc verify_runs.cc

@@ -15,13 +15,13 @@
 #include "door/admin/admin_door.h"
 #include "door/admin/query.h"
 #include "door/admin/reply.h"
+#include "door/common/followers.h"
 #include "json/writer.h"
 #include "net/resolver.h"
 #include "security/scram.h"
 
 namespace coterie::door::admin {
 
-class FeedFollowers;
 class HistorySampler;
 class VerifyRuns;
 
@@ -42,7 +42,7 @@ struct AdminState {
   std::shared_ptr<VerifyRuns> verify_runs{};
   std::map<std::string, PendingLogin> logins{};   ///< by nonce
   std::map<std::size_t, node::LaneLoad> loads{};  ///< by reactor, as of an earlier /status
-  std::map<std::string, std::weak_ptr<FeedFollowers>> followers{};  ///< by keyspace
+  FollowedSources followed{};                     ///< by keyspace
 };
 
 /// One request, whose client has the permission of its route. It outlives the handler.

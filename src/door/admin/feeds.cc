@@ -7,9 +7,9 @@
 #include <utility>
 
 #include "door/admin/call.h"
-#include "door/admin/feed_followers.h"
 #include "door/admin/file_caller.h"
 #include "door/common/change_json.h"
+#include "door/common/followers.h"
 #include "keyspace/files.h"
 #include "node/kind/feeds.h"
 #include "resilience/backoff.h"
@@ -56,15 +56,8 @@ Result<files::FeedStart> DecodePosition(const Call& call, std::string position) 
   return files::DecryptScanPosition(*call.parts.files, FileCaller(call), std::move(position));
 }
 
-std::shared_ptr<FeedFollowers> JoinFollowers(const Call& call) {
-  auto& all = call.state.followers;
-  std::erase_if(all, [](const auto& one) { return one.second.expired(); });
-  std::shared_ptr<FeedFollowers> followers = all[call.name()].lock();
-  if (followers == nullptr) {
-    followers = std::make_shared<FeedFollowers>(call.node.world().executor());
-    all[call.name()] = followers;
-  }
-  return followers;
+std::size_t BytesOfChanges(const feed::Page& page) {
+  return page.changes().empty() ? 0 : page.ByteSizeLong();
 }
 
 }  // namespace
@@ -100,7 +93,8 @@ AsyncResponse FollowFeed(Call* call) {
   page = co_await VisibleChanges(call, std::move(page));
   if (!page) co_return Refuse(page.error());
   client->BeginEvents("text/event-stream");
-  const std::shared_ptr<FeedFollowers> followers = JoinFollowers(*call);
+  const auto followers = call->state.followed.Join(call->node.world().executor(), keyspace);
+  const auto read = [&feed](Instant until) { return (*feed)->Next(kPageBytes, until); };
   for (resilience::Backoff backoff(resilience::kPeerRetry);;) {
     if (page) {
       backoff.Reset();
@@ -116,7 +110,8 @@ AsyncResponse FollowFeed(Call* call) {
       co_await runtime::Sleep(call->node.world().executor(), backoff.Next());
       if (auto anew = call->parts.feeds->Open(keyspace, position)) feed = std::move(anew);
     }
-    page = co_await followers->Next(feed->get(), kPageBytes, call->Now() + kKeepaliveInterval);
+    page = co_await followers->Next<feed::Page>(read, BytesOfChanges,
+                                                call->Now() + kKeepaliveInterval);
     page = co_await VisibleChanges(call, std::move(page));
     // Who may read may be another by now: clients come again by themselves, and are asked.
     if (call->UsersRevision() != permitted_by) co_return net::HttpResponse{};

@@ -108,13 +108,21 @@ Task<bool> SendEvents(const Streams::Read* read, std::uint32_t partition, Follow
 Task<void> Follow(Following* all, std::uint32_t partition) {
   runtime::World& world = all->call.world;
   const node::StreamPartition which{all->stream, partition};
+  const auto followers =
+      all->call.followed->Join(world.executor(), fmt::format("{}/{}", partition, all->stream));
+  const auto fetch = [&](Instant until) {
+    return all->call.options.queues->Follow(which, all->next[partition], kReadBytes.value(), until,
+                                            until + all->call.options.request_timeout);
+  };
+  // A position beyond the end must be corrected at once, or it would skip the next records.
+  const auto news_bytes = [&](const Streams::Read& read) {
+    return read.batches.size() + (all->next[partition] > read.extent.end ? 1 : 0);
+  };
   for (resilience::Backoff backoff(resilience::kPeerRetry);;) {
     // Who begins at the end is to know where that is, before anything comes behind it.
     const bool begun = all->next[partition] != INT64_MAX;
     const Instant until = world.Now() + (begun ? kSilenceMax : Duration::zero());
-    auto read =
-        co_await all->call.options.queues->Follow(which, all->next[partition], kReadBytes.value(),
-                                                  until, until + all->call.options.request_timeout);
+    auto read = co_await followers->Next<Streams::Read>(fetch, news_bytes, until);
     if (!all->call.CheckMay(access::kRead, all->stream)) break;  // not any more
     if (read) {
       const bool sent = co_await SendEvents(&*read, partition, all);

@@ -129,6 +129,7 @@ Task<net::HttpResponse> QueuesDoor::Dispatch(net::HttpRequest request,
                                              std::optional<node::Identity> identity) {
   requests_.Add();
   Call call{world_, options_, messages_, std::move(request), std::move(identity)};
+  call.followed = &followed_;
   if (IsSns(call.request)) co_return co_await ServeSns(&call);
   auto served = IsSqs(call.request) ? ServeSqs(&call) : ServePlain(&call);
   net::HttpResponse answer = co_await std::move(served);

@@ -7,6 +7,7 @@
 
 #include "access/grant.h"
 #include "door/common/door.h"
+#include "door/common/followers.h"
 #include "door/queues/messages.h"
 #include "net/http.h"
 #include "node/access/access_control.h"
@@ -50,6 +51,7 @@ class QueuesDoor final : public Door {
   runtime::World& world_;
   Counter& requests_;
   Messages messages_;
+  FollowedSources followed_;
   const std::unique_ptr<node::Logins> logins_;  // null: there are no users
   const net::GrpcMethods no_methods_;
   net::HttpServer server_;
@@ -65,6 +67,7 @@ struct Call {
   std::optional<node::Identity> identity{};  ///< while users are asked for
   bool only_looks = false;                   ///< it changes nothing, here or elsewhere
   runtime::Reservation memory = net::ReserveIn(request.memory);  ///< of messages in the response
+  FollowedSources* followed = nullptr;                           ///< set for ServePlain
 
   Instant Deadline() const { return world.Now() + options.request_timeout; }
   /// Answers when this node knows the queue, or the stream, of that name: another one may have made
