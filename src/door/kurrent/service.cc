@@ -10,9 +10,9 @@
 #include "base/coding.h"
 #include "base/utf8.h"
 #include "keyspace/events.h"
-#include "model/events/applier.h"
 #include "model/events/chain.h"
 #include "model/events/ids.h"
+#include "model/events/names.h"
 #include "net/grpc_trailers.h"
 
 namespace coterie::door::kurrent {

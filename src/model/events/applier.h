@@ -10,24 +10,13 @@
 
 #include "base/ids.h"
 #include "coterie/events.pb.h"
+#include "model/events/names.h"
 #include "model/events/rows.h"
 #include "model/events/runs.h"
 #include "model/streams/applier.h"
 #include "storage/engine.h"
 
 namespace coterie::events {
-
-/// What an append may say of a stream instead of its last revision.
-inline constexpr std::int64_t kNoStream = -1;
-inline constexpr std::int64_t kAnything = -2;
-inline constexpr std::int64_t kAStream = -4;
-
-/// What is said of "name" is in the stream "$$name".
-inline constexpr std::string_view kAbout = "$$";
-/// Indexes are read like streams.
-inline constexpr std::string_view kOfCategory = "$ce-";
-inline constexpr std::string_view kOfType = "$et-";
-inline constexpr std::string_view kOfCorrelation = "$bc-";
 
 /// One command removes so many events at most.
 inline constexpr std::uint64_t kRemovedMax = 200;

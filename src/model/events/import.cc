@@ -4,6 +4,7 @@
 #include <vector>
 
 #include "base/coding.h"
+#include "model/events/applier.h"
 #include "model/events/layout.h"
 #include "model/events/store.h"
 #include "model/streams/layout.h"

@@ -15,8 +15,8 @@
 #include "base/knob.h"
 #include "base/masked_json.h"
 #include "json/writer.h"
-#include "model/events/applier.h"
 #include "model/events/ids.h"
+#include "model/events/names.h"
 #include "model/events/runs.h"
 
 namespace coterie::events {

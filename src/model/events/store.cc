@@ -8,6 +8,7 @@
 #include <tuple>
 
 #include "base/assert.h"
+#include "model/events/applier.h"
 #include "model/events/layout.h"
 #include "model/events/sealing.h"
 

@@ -11,10 +11,11 @@
 #include <vector>
 
 #include "coterie/events.pb.h"
-#include "model/events/applier.h"
 #include "model/events/filter.h"
 #include "model/events/import.h"
+#include "model/events/names.h"
 #include "model/state_machine.h"
+#include "model/streams/applier.h"
 
 namespace coterie::events {
 

@@ -6,8 +6,8 @@
 #include <utility>
 
 #include "base/coding.h"
-#include "model/events/applier.h"
 #include "model/events/ids.h"
+#include "model/events/names.h"
 #include "model/events/prepare.h"
 #include "model/events/sealing.h"
 #include "security/base64.h"
