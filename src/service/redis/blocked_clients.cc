@@ -116,8 +116,8 @@ struct BlockedClients::Waiter {
   OwnedWords words;
   std::vector<LineName> lines;
   ObjectType type = ObjectType::kNone;
-  Instant end{};                            ///< max(): none
-  Duration patience{};                      ///< the timeout of one attempt
+  Instant end{};  ///< max(): none
+  Duration attempt_timeout{};
   std::uint64_t number = 0;                 ///< by arrival
   std::uint64_t losses = 0;                 ///< retries that found nothing
   Line* turn = nullptr;                     ///< where it is to try, or does
@@ -243,7 +243,7 @@ Task<std::string> BlockedClients::Run(Context context, OwnedWords words) {
                 .words = words,
                 .type = AwaitedBy(command, words).type,
                 .end = endless ? Instant::max() : begun + std::chrono::milliseconds(timeout_ms),
-                .patience = context.deadline - begun,
+                .attempt_timeout = context.deadline - begun,
                 .number = ++arrived_};
   const std::string group = GroupOf(command, words);
   for (const std::size_t place : SourcesOf(command, views)) {
@@ -384,7 +384,7 @@ Task<std::string> BlockedClients::Try(Context context, Waiter* waiter) {
   }
   const std::uint64_t news = line.news;
   world_.metrics().counter(Metric::kWakeups, {"redis"}).Add();
-  context.deadline = world_.Now() + waiter->patience;
+  context.deadline = world_.Now() + waiter->attempt_timeout;
   // A consumer also retries when nothing was added, which is no loss and must reserve nothing. So
   // its possible loss is counted in advance.
   if (std::exchange(line.grown, false)) ++waiter->losses;
