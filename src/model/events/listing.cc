@@ -187,20 +187,27 @@ Result<int> Store::FillEvents(const Group& group, Reply& reply) const {
 }
 
 /// Where a stream is to begin, so that what is too old is gone; none: there is nothing.
-Result<std::optional<std::uint64_t>> Store::Aged(const std::string& name,
-                                                 std::uint64_t now_ms) const {
+Result<std::optional<std::uint64_t>> Store::Aged(const std::string& name, std::uint64_t now_ms,
+                                                 AgeCutoffs& cutoffs) const {
   COT_ASSIGN(const StreamRecord stream, StreamOf(name));
   const std::uint64_t age_ms = stream.limits().max_age_ms();
   if (age_ms == 0 || age_ms > now_ms || stream.first() == stream.next()) return std::nullopt;
-  // Usually even the oldest event is too young, which saves both searches.
   Finder finder(*engine_);
   COT_ASSIGN(const auto places, finder.PlacesFrom(stream.slot(), stream.first()));
-  if (!places.empty()) {
+  if (places.empty()) return std::nullopt;
+  // Streams with the same limit share one search, so that a pass does not load a pack of each. For
+  // a single stream it costs less to look at its oldest event, which is usually young enough.
+  const auto [entry, is_first] = cutoffs.try_emplace(age_ms, 0);
+  if (is_first) {
     COT_ASSIGN(const EventRecord* const oldest, finder.RecordAt(places.front()));
     if (oldest->at_ms() >= now_ms - age_ms) return std::nullopt;
   }
-  COT_ASSIGN(const std::uint64_t position, PositionAtTime(now_ms - age_ms));
-  COT_ASSIGN(const std::uint64_t before, LastNumberUpto(stream, position - 1));
+  std::uint64_t& cutoff = entry->second;
+  if (cutoff == 0) {
+    COT_ASSIGN(cutoff, PositionAtTime(now_ms - age_ms));
+  }
+  if (places.front().position >= cutoff) return std::nullopt;
+  COT_ASSIGN(const std::uint64_t before, LastNumberUpto(stream, cutoff - 1));
   if (before <= stream.first()) return std::nullopt;
   return before;
 }
@@ -218,10 +225,11 @@ Result<std::vector<Trim>> Store::ToTrim(std::uint64_t now_ms, std::string& after
       engine_->Iterate(std::string(1, layout::kAging), std::string(1, layout::kAging + 1));
   aging->Seek(layout::NameKey(layout::kAging, after) + '\0');
   std::uint64_t looked = 0;
+  AgeCutoffs cutoffs;
   for (; aging->Valid() && trims.size() < kTrimsAtOnce && looked < kAgedAtOnce; aging->Next()) {
     after = aging->key().substr(1);
     ++looked;
-    COT_ASSIGN(const auto before, Aged(after, now_ms));
+    COT_ASSIGN(const auto before, Aged(after, now_ms, cutoffs));
     if (!before) continue;
     trims.emplace_back().set_stream(after);
     trims.back().set_before(*before);

@@ -2,6 +2,7 @@
 
 #include <cstdint>
 #include <functional>
+#include <map>
 #include <memory>
 #include <optional>
 #include <span>
@@ -102,7 +103,10 @@ class Store final : public model::StateMachine {
   // listing.cc
   Result<Reply> PageOfStreams(const ListStreams& list) const;
   Result<Reply> AllSubscriptions(const ListSubscriptions& list) const;
-  Result<std::optional<std::uint64_t>> Aged(const std::string& name, std::uint64_t now_ms) const;
+  /// For each age limit seen so far, the first position that is young enough; 0: not searched yet.
+  using AgeCutoffs = std::map<std::uint64_t, std::uint64_t>;
+  Result<std::optional<std::uint64_t>> Aged(const std::string& name, std::uint64_t now_ms,
+                                            AgeCutoffs& cutoffs) const;
 
   Result<StreamRecord> StreamOf(const std::string& name) const;
   /// Where the next new one would be, and where there are no more.
