@@ -35,7 +35,12 @@ class SendQueue {
               std::size_t size) {
     chain_.AppendReference(hold->body().Slice(offset, size));
     if (holds_.empty() || holds_.back() != hold) holds_.push_back(hold);
+    run_begin_ = own_bytes();
   }
+  void Append(SendQueue other);
+  /// Shares the own bytes since the last call or body, if there are enough. Queues that get the
+  /// same small messages, and end their runs after the same ones, then hold them once.
+  void EndRun(SharedMessages& messages, const MemoryAccount& account);
 
   /// Moves all bytes to `stream`. Keep the queue until the write has ended.
   Task<Status> WriteTo(Stream& stream) {
@@ -51,6 +56,7 @@ class SendQueue {
  private:
   BufferChain chain_;
   std::vector<std::shared_ptr<const MessageHold>> holds_;
+  std::size_t run_begin_ = 0;  // in own()
 };
 
 }  // namespace coterie::runtime

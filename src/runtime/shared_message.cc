@@ -1,9 +1,12 @@
 #include "runtime/shared_message.h"
 
 #include <algorithm>
+#include <array>
 #include <optional>
 #include <string_view>
 #include <utility>
+
+#include "runtime/sync.h"
 
 namespace coterie::runtime {
 namespace {
@@ -13,6 +16,7 @@ constexpr std::size_t kMessageEndBytes = 256;
 constexpr std::size_t kBodyProbeBytes = 64;
 // Bounds the time for messages that are nearly equal.
 constexpr int kBodyComparisonsMax = 4;
+constexpr std::size_t kPacedRoundBytes = std::size_t{1} << 20;
 
 /// The offset of `body` in `message`, if either the head or the tail has the usual length.
 std::optional<std::size_t> FindSharedBody(std::string_view message, std::string_view body,
@@ -42,14 +46,61 @@ std::string SharedMessage::ToString() const {
   return bytes;
 }
 
+class SharedMessages::Index {
+ public:
+  void Add(const std::shared_ptr<const Buffer>& body) { recent_[added_++ % kRecent] = body; }
+  template <class Matches>
+  std::shared_ptr<const Buffer> Find(Matches matches) const {
+    for (std::size_t age = 1; age <= std::min(added_, kRecent); ++age) {
+      auto body = recent_[(added_ - age) % kRecent].lock();
+      if (body != nullptr && matches(body->view())) return body;
+    }
+    return nullptr;
+  }
+
+ private:
+  static constexpr std::size_t kRecent = 32;
+  std::array<std::weak_ptr<const Buffer>, kRecent> recent_;
+  std::size_t added_ = 0;
+};
+
+struct SharedMessages::Pacing {
+  std::size_t bytes = 0;
+  std::size_t round = 0;
+};
+
+SharedMessages::SharedMessages()
+    : index_(std::make_unique<Index>()), pacing_(std::make_unique<Pacing>()) {}
+SharedMessages::~SharedMessages() = default;
+
+bool SharedMessages::busy() const { return pacing_->bytes >= kPacedRoundBytes; }
+
+Task<void> SharedMessages::Pace(Executor& executor) {
+  while (busy()) {
+    const std::size_t round = pacing_->round;
+    co_await Yield(executor);
+    if (pacing_->round == round) *pacing_ = {.round = round + 1};
+  }
+}
+
+std::shared_ptr<const Buffer> SharedMessages::ShareWhole(std::string_view bytes) {
+  auto body = index_->Find([&](std::string_view other) { return other == bytes; });
+  if (body != nullptr) return body;
+  body = std::make_shared<const Buffer>(std::string(bytes));
+  index_->Add(body);
+  return body;
+}
+
 SharedMessage SharedMessages::Share(std::string bytes) {
   if (bytes.size() < kSharedMessageBytesMin) return {.head = std::move(bytes)};
+  pacing_->bytes += bytes.size();
   int comparisons_left = kBodyComparisonsMax;
-  for (std::size_t age = 1; age <= std::min(added_, kRecent) && comparisons_left > 0; ++age) {
-    const std::shared_ptr<const Buffer> body = recent_[(added_ - age) % kRecent].lock();
-    if (body == nullptr) continue;
-    const auto offset = FindSharedBody(bytes, body->view(), comparisons_left);
-    if (!offset) continue;
+  std::optional<std::size_t> offset;
+  const auto body = index_->Find([&](std::string_view other) {
+    if (comparisons_left > 0) offset = FindSharedBody(bytes, other, comparisons_left);
+    return offset.has_value();
+  });
+  if (body != nullptr) {
     return {.head = bytes.substr(0, *offset),
             .body = body,
             .tail = bytes.substr(*offset + body->size()),
@@ -60,7 +111,7 @@ SharedMessage SharedMessages::Share(std::string bytes) {
                         .tail = bytes.substr(kMessageEndBytes + body_bytes)};
   message.body =
       std::make_shared<const Buffer>(Buffer(std::move(bytes)).Slice(kMessageEndBytes, body_bytes));
-  recent_[added_++ % kRecent] = message.body;
+  index_->Add(message.body);
   return message;
 }
 

@@ -2,10 +2,10 @@
 
 // A large message to many clients is held once, and counted once in the memory budget.
 
-#include <array>
 #include <cstddef>
 #include <memory>
 #include <string>
+#include <string_view>
 #include <unordered_map>
 
 #include "base/buffer.h"
@@ -35,9 +35,19 @@ struct SharedMessage {
 /// cannot give a client anything else than what was encoded for it.
 class SharedMessages {
  public:
-  /// Uses the body of a recent message that differs only near its ends, as in a watch ID or a
+  SharedMessages();
+  ~SharedMessages();
+
+  /// Uses the body of an earlier message that differs only near its ends, as in a watch ID or a
   /// nonce.
   SharedMessage Share(std::string bytes);
+  /// An earlier body that equals `bytes`, or else a copy.
+  std::shared_ptr<const Buffer> ShareWhole(std::string_view bytes);
+
+  /// Whether other work should run before the next receiver encodes its copy of a message.
+  bool busy() const;
+  /// Returns once it is not busy.
+  Task<void> Pace(Executor& executor);
 
   /// Whether a MessageHold on this reactor counts the message's body already.
   bool IsHeld(const SharedMessage& message) const { return holds_.contains(message.body.get()); }
@@ -46,10 +56,11 @@ class SharedMessages {
 
  private:
   friend class MessageHold;
-  static constexpr std::size_t kRecent = 32;
+  class Index;
+  struct Pacing;
 
-  std::array<std::weak_ptr<const Buffer>, kRecent> recent_;
-  std::size_t added_ = 0;
+  const std::unique_ptr<Index> index_;
+  const std::unique_ptr<Pacing> pacing_;
   std::unordered_map<const Buffer*, ListNode> holds_;  // no list is empty
   std::size_t held_bytes_ = 0;
 };

@@ -256,9 +256,9 @@ Connection::Stop Connection::BeginAll() {
     const std::size_t begin = out_.size();
     const std::size_t held = held_.size();
     filtering_ = reply_mode != ReplyMode::kOn;
-    running_ = true;  // what it has this client told comes behind its reply
+    beginning_ = running_ = true;  // what it has this client told comes behind its reply
     const bool suspended = !parser_.words().empty() && BeginOne(parser_.words());
-    running_ = filtering_ = false;
+    beginning_ = running_ = filtering_ = false;
     if (leaving_) return Stop::kLeaving;  // it has not begun, and is begun there
     input_.Consume(parser_.consumed());
     context_.operation.clear();

@@ -50,7 +50,9 @@ class Connection final : public net::StreamServer::Connection {
   /// Queues a message that no command asked for; a client that does not take its messages is
   /// disconnected at push_bytes_max.
   void Push(const runtime::SharedMessage& message);
-  /// The same, but behind the replies to the commands that are under way.
+  /// As SendQueue::EndRun, for the messages that were pushed.
+  void EndRunOfPushes();
+  /// As Push, but behind the replies to the commands that are under way.
   /// A blocking command may never reply, so it holds back only a message about its `own_write`.
   void PushBehind(const runtime::SharedMessage& message, bool own_write = false);
 
@@ -84,7 +86,7 @@ class Connection final : public net::StreamServer::Connection {
   bool queueing() const { return transaction_.queueing(); }
   std::size_t queued() const { return transaction_.queued() + locals_.size(); }
   std::size_t output_bytes() const {
-    return sending_bytes_ + outbox_.size() + out_.size() + beside_output_;
+    return sending_bytes_ + outbox_.size() + out_.size() + following_.size() + beside_output_;
   }
   std::size_t input_bytes() const { return input_.unread().size(); }
   std::size_t input_capacity() const { return input_.capacity() + beside_input_; }
@@ -282,6 +284,7 @@ class Connection final : public net::StreamServer::Connection {
   bool discarding_ = false;    // MULTI was refused, and neither EXEC nor DISCARD has come
   std::shared_ptr<const placement::Keyspace> adjusted_;  // with the connection's own R and W
   std::string out_;                                      // replies of the present batch
+  runtime::SendQueue following_;  // messages after out_; no command begins while there are any
   std::vector<Held> held_;
   std::vector<Published> published_;
   std::string pushed_;    // while replies are left out: messages that came meanwhile
@@ -300,6 +303,7 @@ class Connection final : public net::StreamServer::Connection {
   bool leaving_ = false;    // for the first lane
   bool lingering_ = false;  // the client may be in the middle of sending
   bool filtering_ = false;  // a command is being begun whose reply is left out
+  bool beginning_ = false;  // a command is being begun
   bool push_scheduled_ = false;
   runtime::Notification written_;
   runtime::Scope writers_;  // last: its tasks use everything above

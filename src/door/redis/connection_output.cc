@@ -248,6 +248,11 @@ void Connection::Push(const runtime::SharedMessage& message) {
   writers_.Spawn(FlushPushes());
 }
 
+void Connection::EndRunOfPushes() {
+  (following_.empty() ? outbox_ : following_).EndRun(door_.world.memory().messages(), account_);
+  AccountOutput();
+}
+
 void Connection::PushBehind(const runtime::SharedMessage& message, bool own_write) {
   const bool waits = running_ || !suspended_.empty() || (own_write && in_blocking_command_);
   if (!waits || behind_.size() + message.size() > door_.options.limits.push_bytes_max)

@@ -53,6 +53,8 @@ class Publisher {
   /// What the subscriptions take.
   std::size_t bytes() const { return memory_.bytes(); }
   std::uint64_t messages() const { return messages_; }
+  /// Of all messages, counted for each receiver.
+  std::uint64_t pushed_bytes() const { return pushed_bytes_; }
   /// Sends a message to the subscribers of this node only, and returns their number.
   std::size_t Deliver(std::string_view channel, std::string_view message);
   /// Whether any node has published on Sentinel::kHelloChannel.
@@ -76,6 +78,7 @@ class Publisher {
   CountChanged count_changed_;
   std::map<std::string, std::size_t, std::less<>> mirrored_channels_, mirrored_patterns_;
   std::uint64_t messages_ = 0;
+  std::uint64_t pushed_bytes_ = 0;
   bool sentinel_hello_seen_ = false;
   std::function<bool()> numbered_;
   PublishSequence sequence_;
