@@ -8,7 +8,7 @@
 namespace coterie::runtime {
 
 namespace {
-/// Keeps the references, and so their charges, for as long as a real socket would.
+/// Keeps the references for as long as a real socket would.
 Task<Status> HoldDuring(Task<Status> write, BufferChain held) {
   const Status written = co_await std::move(write);
   held.Clear();

@@ -5,8 +5,6 @@
 #include <bit>
 
 #include "base/testing/random_chain.h"
-#include "runtime/charged_buffer.h"
-#include "runtime/memory_budget.h"
 #include "runtime/scope.h"
 #include "runtime/sync.h"
 
@@ -186,25 +184,22 @@ TEST_F(WorldConformance, AChainArrivesInOrder) {
   }
 }
 
-Task<void> ChargeOfBlockedWrite(World* world, std::string host) {
-  constexpr std::size_t kBytes = 1u << 20;
-  const MemoryPool& budget = *world->memory().pool();
+Task<void> BlockedChain(World* world, std::string host) {
   const Pair pair = co_await Connected(world, host);
-  Buffer message =
-      ChargeBuffer(*world, MemoryConsumer::kRedis, Buffer::Copy(std::string(kBytes, 'm')));
+  MutableBuffer message;
+  message.Append(std::string(1u << 20, 'm'));
   BufferChain chain;
-  for (std::size_t i = 0; i < 64; ++i) chain.Append(message.Slice(i));
-  message = {};
+  for (int i = 0; i < 64; ++i) chain.Append(message.Share(0, message.size()));
   Scope scope;
   scope.Spawn(WriteChainAndEnd(pair.client.get(), std::move(chain)));
   co_await Sleep(world->executor(), 2ms);
-  EXPECT_EQ(budget.charged(MemoryConsumer::kRedis), kBytes);
+  EXPECT_TRUE(message.shared());
   scope.Cancel();
-  EXPECT_EQ(budget.charged(MemoryConsumer::kRedis), 0u);
+  EXPECT_FALSE(message.shared());
 }
 
-TEST_F(WorldConformance, ASharedBufferIsChargedOnceUntilItsWriteEnds) {
-  bed_->Run(ChargeOfBlockedWrite(&bed_->world(), bed_->host()));
+TEST_F(WorldConformance, AWriteHoldsItsBuffersUntilItIsCancelled) {
+  bed_->Run(BlockedChain(&bed_->world(), bed_->host()));
 }
 
 Task<void> Refusals(World* world, std::string host) {
