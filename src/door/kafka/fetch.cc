@@ -255,8 +255,9 @@ Task<FetchResponse> FetchFully(Call* call, FetchRequest request) {
   std::unique_ptr<WatchedExtents>& watched = call->client.extents;
   const bool opens = request.session_epoch == FetchSession::kOpens && watched == nullptr;
   const Instant until = FetchDeadline(*call, request);
+  if (watched != nullptr) co_await watched->Refresh();
   for (;;) {
-    if (watched != nullptr) co_await watched->Refresh();
+    if (watched != nullptr) watched->BeginPass();
     const CachedSession::Versions versions = VersionsOf(*call);
     FetchPass pass = co_await ReadPartitions(call, &request, watched.get());
     if (watched != nullptr && !watched->Add(pass.extents)) watched.reset();

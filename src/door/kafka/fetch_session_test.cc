@@ -247,7 +247,7 @@ TEST_F(SessionlessFetchTest, ReportsTheErrorsOfARead) {
 }
 
 TEST_F(SessionlessFetchTest, IsWokenWithoutMemoryForItsWatches) {
-  world.memory().pool()->SetLimit(1U << 20);  // enough for half of the partitions
+  world.memory().pool()->SetLimit(2U << 20);  // enough for half of the partitions
   KafkaClient client = Connect();
   client.Ask(12, All(kPartitions / 2));
   EXPECT_GT(Charged(), 0U);
@@ -258,6 +258,14 @@ TEST_F(SessionlessFetchTest, IsWokenWithoutMemoryForItsWatches) {
   EXPECT_EQ(Charged(), 0U);
   Append(3);
   EXPECT_EQ(News(client.Take<FetchRequest>(12)), "3+ ");
+}
+
+TEST_F(SessionlessFetchTest, LeavesMemoryForSessions) {
+  world.memory().pool()->SetLimit(2U << 20);
+  KafkaClient first = Connect(), second = Connect();
+  first.Ask(12, All(kPartitions / 2));
+  second.Ask(12, All(kPartitions / 2));
+  EXPECT_NE(Open(kPartitions / 2), 0);
 }
 
 TEST_F(SessionlessFetchTest, ReleasesTheWatchesThatItNoLongerNeeds) {

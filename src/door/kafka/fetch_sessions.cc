@@ -77,7 +77,9 @@ void FetchSessions::Close(CachedSession& session) {
 }
 
 bool FetchSessions::TryReserve(std::size_t bytes) {
-  if (!MakeRoom(bytes, /*partitions=*/0, nullptr)) return false;
+  // This memory cannot be evicted, so half of the share is left to sessions.
+  const std::size_t limit = world_.memory().pool()->limit() / kSessionsShareOfBudget / 2;
+  if (*node_bytes_ + bytes > limit) return false;
   *node_bytes_ += bytes;
   charge_.Resize(charge_.bytes() + bytes);
   return true;

@@ -25,11 +25,6 @@ WatchedExtents::WatchedExtents(runtime::Executor& executor, node::Streams& strea
 
 WatchedExtents::~WatchedExtents() { sessions_.Release(bytes_); }
 
-runtime::Task<void> WatchedExtents::Refresh() {
-  co_await watch_->Flush();
-  has_changed_ = false;
-}
-
 const WatchedExtents::Topic* WatchedExtents::FindTopic(std::string_view name) const {
   const node::StreamInfo* const stream = streams_.Find(name);
   const auto found = stream == nullptr ? topics_.end() : topics_.find(stream->id);

@@ -37,14 +37,15 @@ class WatchedExtents {
   std::size_t size() const { return extents_.size(); }
 
   /// Afterwards, Find returns nothing that was outdated before this call.
-  runtime::Task<void> Refresh();
+  runtime::Task<void> Refresh() { return watch_->Flush(); }
   /// The topic that has the name now. Null: none of its partitions was added.
   const Topic* FindTopic(std::string_view name) const;
   /// nullopt: the partition must be read.
   std::optional<Extent> Find(const Topic& topic, std::uint32_t partition) const;
   /// Keeps each extent until its partition changes. False, and nothing is added: memory is short.
   bool Add(std::span<const Found> found);
-  /// Returns once a partition has changed since the last Refresh, or at `until`.
+  void BeginPass() { has_changed_ = false; }
+  /// Returns once a partition has changed since BeginPass, or at `until`.
   runtime::Task<void> AwaitChange(Instant until);
 
  private:

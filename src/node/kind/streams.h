@@ -100,9 +100,9 @@ class Streams {
   };
   /// Appends one batch, durable on a quorum. A producer's batch that came before is answered as it
   /// was, and not stored again. Batches that are given to their leader one after the other, without
-  /// awaiting the answers, are stored in that order; elsewhere they are passed on, once. Errors:
-  /// ErrorCode::kNoStream, kTooLarge, ErrorCode::kBadBatch, ErrorCode::kOutOfSequence,
-  /// ErrorCode::kProducerFenced.
+  /// awaiting the answers, are stored in that order; elsewhere they are passed on, once, or fail
+  /// with kNotLeader if leadership has just moved. Errors: ErrorCode::kNoStream, kTooLarge,
+  /// ErrorCode::kBadBatch, ErrorCode::kOutOfSequence, ErrorCode::kProducerFenced.
   virtual runtime::Task<Result<Appended>> AppendShared(StreamPartition partition, Buffer batch,
                                                        Instant deadline) = 0;
   runtime::Task<Result<Appended>> Append(StreamPartition partition, std::string batch,

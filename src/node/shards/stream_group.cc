@@ -29,6 +29,7 @@ namespace {
 constexpr std::size_t kTailBytes = 4u << 20;
 constexpr std::size_t kTailBytesMin = 64u << 10;
 constexpr std::size_t kTailsShareOfBudget = 4;
+constexpr Duration kTailIdleAfter = 5s;
 // A list of streams is answered by then, whether or not there are new ones.
 constexpr Duration kListPatience = 5s;
 // A replica that has taken longer than this for an entry is behind.
@@ -60,6 +61,7 @@ StreamGroup::StreamGroup(const GroupHost& host, ShardId shard)
       shard_(shard),
       leader_(host, streams::CommandOf),
       tail_charge_(world_.memory().Charge(runtime::MemoryConsumer::kStreamTails)),
+      tail_charged_(world_.executor()),
       streams_changed_(world_.executor()),
       removed_(world_.executor()) {
   store_.OnStreams([this] { streams_changed_.NotifyAll(); });
@@ -103,6 +105,7 @@ void StreamGroup::Start() {
                                 return OnStreamHandOver(this, std::move(body), deadline);
                               });
   scope_.Spawn(FollowLeadership());
+  scope_.Spawn(ShrinkIdleTail());
   scope_.Spawn(runtime::RunJob(
       &world_,
       {.kind = runtime::JobKind::kPurge, .subject = fmt::format("stream shard {}", shard_.value)},
@@ -302,9 +305,28 @@ void StreamGroup::SizeTail() {
     const std::size_t left = share - std::min(share, others);
     store_.tail().SetBytesMax(std::clamp(left / 2, kTailBytesMin, kTailBytes));
   }
+  ChargeTail();
+}
+
+void StreamGroup::ChargeTail() {
   // In steps, so that a small append does not write to the counters that all reactors share.
   const std::size_t bytes = store_.tail().bytes() / kTailBytesMin * kTailBytesMin;
-  if (bytes != tail_charge_.bytes()) tail_charge_.Resize(bytes);
+  if (bytes == tail_charge_.bytes()) return;
+  tail_charge_.Resize(bytes);
+  tail_charged_.NotifyAll();
+}
+
+runtime::Task<void> StreamGroup::ShrinkIdleTail() {
+  for (;;) {
+    while (tail_charge_.bytes() <= kTailBytesMin) co_await tail_charged_.Wait();
+    co_await runtime::Sleep(world_.executor(), kTailIdleAfter);
+    const runtime::MemoryPool& pool = *world_.memory().pool();
+    const bool crowded = pool.charged(runtime::MemoryConsumer::kStreamTails) >
+                         pool.limit() / kTailsShareOfBudget / 2;
+    if (!keeps_tail_ || !crowded || latest_.at + kTailIdleAfter > world_.Now()) continue;
+    store_.tail().SetBytesMax(kTailBytesMin);
+    ChargeTail();
+  }
 }
 
 std::vector<NodeId> StreamGroup::Lagging() const {

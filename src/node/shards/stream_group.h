@@ -55,6 +55,9 @@ class StreamGroup final : public StreamReplica, public ModelGroup {
   void SampleProgress();
   /// Fits the tail into what the node's other tails leave, and charges it to the budget.
   void SizeTail();
+  void ChargeTail();
+  /// Gives up the tail of a shard that has gone quiet, if other tails need the memory.
+  runtime::Task<void> ShrinkIdleTail();
   /// What a leader answers, in its term.
   runtime::Task<Result<Reply>> Lead(streams::Request request, Term term, Instant deadline);
   runtime::Task<Result<Reply>> Read(streams::Request request, Instant deadline);
@@ -101,6 +104,7 @@ class StreamGroup final : public StreamReplica, public ModelGroup {
   streams::Store store_;
   bool keeps_tail_ = false;
   runtime::MemoryCharge tail_charge_;
+  runtime::Notification tail_charged_;
   std::multimap<std::string, StreamWatcher*, std::less<>> watchers_;
   runtime::Notification streams_changed_;
   runtime::Notification removed_;      // bytes, since the last reclaim
