@@ -11,12 +11,10 @@ void SendQueue::Append(SendQueue other) {
 }
 
 void SendQueue::EndRun(SharedMessages& messages, const MemoryAccount& account) {
-  if (own_bytes() >= run_begin_ + kSharedMessageBytesMin) {
-    const auto body = messages.ShareWhole(std::string_view(own()).substr(run_begin_));
-    own().resize(run_begin_);
-    Append(std::make_shared<const MessageHold>(account, body), 0, body->size());
-  }
-  run_begin_ = own_bytes();
+  if (own_bytes() < run_begin_ + kSharedMessageBytesMin) return;
+  const auto body = messages.ShareWhole(std::string_view(own()).substr(run_begin_));
+  own().resize(run_begin_);
+  Append(std::make_shared<const MessageHold>(account, body), 0, body->size());
 }
 
 }  // namespace coterie::runtime

@@ -38,7 +38,7 @@ class SendQueue {
     run_begin_ = own_bytes();
   }
   void Append(SendQueue other);
-  /// Shares the own bytes since the last call or body, if there are enough. Queues that get the
+  /// Shares the own bytes after the last body, if there are enough. Queues that get the
   /// same small messages, and end their runs after the same ones, then hold them once.
   void EndRun(SharedMessages& messages, const MemoryAccount& account);
 

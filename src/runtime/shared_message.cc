@@ -1,36 +1,32 @@
 #include "runtime/shared_message.h"
 
-#include <algorithm>
 #include <array>
+#include <coroutine>
+#include <cstdint>
 #include <optional>
 #include <string_view>
 #include <utility>
 
-#include "runtime/sync.h"
+#include "base/coding.h"
 
 namespace coterie::runtime {
 namespace {
 
 // Each receiver keeps its own copy of this much at both ends of a message.
 constexpr std::size_t kMessageEndBytes = 256;
-constexpr std::size_t kBodyProbeBytes = 64;
-// Bounds the time for messages that are nearly equal.
-constexpr int kBodyComparisonsMax = 4;
+constexpr std::size_t kBodyProbeBytes = 128;
 constexpr std::size_t kPacedRoundBytes = std::size_t{1} << 20;
+constexpr int kPacedRoundReceivers = 64;
 
-/// The offset of `body` in `message`, if either the head or the tail has the usual length.
+/// The offset of `body` in `message`, if either the head or the tail has `end_bytes`.
 std::optional<std::size_t> FindSharedBody(std::string_view message, std::string_view body,
-                                          int& comparisons_left) {
-  if (message.size() < body.size() + kMessageEndBytes) return std::nullopt;
+                                          std::size_t end_bytes) {
+  if (message.size() < body.size() + end_bytes) return std::nullopt;
   const std::size_t ends = message.size() - body.size();
-  if (ends > 8 * kMessageEndBytes) return std::nullopt;
-  for (const std::size_t offset : {ends - kMessageEndBytes, kMessageEndBytes}) {
-    const std::string_view part = message.substr(offset, body.size());
-    if (part.starts_with(body.substr(0, kBodyProbeBytes))) {
-      if (part == body) return offset;
-      --comparisons_left;
-    }
-    if (offset == kMessageEndBytes) break;
+  if (ends > 8 * end_bytes) return std::nullopt;
+  for (const std::size_t offset : {ends - end_bytes, end_bytes}) {
+    if (message.substr(offset, body.size()) == body) return offset;
+    if (offset == end_bytes) break;
   }
   return std::nullopt;
 }
@@ -46,27 +42,80 @@ std::string SharedMessage::ToString() const {
   return bytes;
 }
 
+/// Finds a body by a hash of its first or its last bytes. Only a body that has those in common with
+/// a different one is hashed whole, so an ordinary reply is not read.
 class SharedMessages::Index {
  public:
-  void Add(const std::shared_ptr<const Buffer>& body) { recent_[added_++ % kRecent] = body; }
-  template <class Matches>
-  std::shared_ptr<const Buffer> Find(Matches matches) const {
-    for (std::size_t age = 1; age <= std::min(added_, kRecent); ++age) {
-      auto body = recent_[(added_ - age) % kRecent].lock();
-      if (body != nullptr && matches(body->view())) return body;
+  struct Found {
+    std::shared_ptr<const Buffer> body = nullptr;
+    std::size_t offset = 0;
+    std::array<std::optional<std::uint32_t>, 3> free_keys{};
+  };
+
+  Found Find(std::string_view message, std::size_t end_bytes) const {
+    const std::string_view middle = message.substr(end_bytes, message.size() - (2 * end_bytes));
+    const std::string_view first = middle.substr(0, kBodyProbeBytes);
+    const std::array parts = {first, middle.substr(middle.size() - first.size()), middle};
+    Found found;
+    std::shared_ptr<const Buffer> different;
+    for (std::uint32_t i = 0; i < parts.size() && (i < 2 || different != nullptr); ++i) {
+      const std::uint32_t key = Crc32c(parts[i], i);
+      const auto entry = bodies_.find(key);
+      const auto body = entry == bodies_.end() ? nullptr : entry->second.lock();
+      if (body == nullptr) found.free_keys[i] = key;
+      if (body == nullptr || body == different) continue;
+      if (const auto offset = FindSharedBody(message, body->view(), end_bytes))
+        return {.body = body, .offset = *offset};
+      different = body;
     }
-    return nullptr;
+    return found;
+  }
+
+  void Add(const Found& missed, const std::shared_ptr<const Buffer>& body) {
+    if (bodies_.size() >= sweep_at_) {
+      std::erase_if(bodies_, [](const auto& entry) { return entry.second.expired(); });
+      sweep_at_ = 64 + (2 * bodies_.size());
+    }
+    for (const auto& key : missed.free_keys)
+      if (key) bodies_[*key] = body;
   }
 
  private:
-  static constexpr std::size_t kRecent = 32;
-  std::array<std::weak_ptr<const Buffer>, kRecent> recent_;
-  std::size_t added_ = 0;
+  std::unordered_map<std::uint32_t, std::weak_ptr<const Buffer>> bodies_;
+  std::size_t sweep_at_ = 0;
 };
 
-struct SharedMessages::Pacing {
-  std::size_t bytes = 0;
-  std::size_t round = 0;
+/// Takes one place in the reactor's queue for all receivers that wait.
+struct SharedMessages::Pacing final : Runnable {
+  struct Awaiter {
+    bool await_ready() const { return false; }
+    void await_suspend(std::coroutine_handle<> awaiting) {
+      resumer.handle = awaiting;
+      pacing.waiting.PushBack(resumer);
+      pacing.Schedule();
+    }
+    void await_resume() const {}
+
+    Pacing& pacing;
+    Resumer resumer{};
+  };
+
+  void Schedule() {
+    if (waiting.linked() && !linked()) executor->Post(*this);
+  }
+  void Run() override {
+    bytes = 0;
+    for (int i = 0; i < kPacedRoundReceivers && bytes < kPacedRoundBytes && waiting.linked(); ++i) {
+      auto* const next = static_cast<Runnable*>(waiting.front());
+      next->Unlink();
+      next->Run();
+    }
+    Schedule();
+  }
+
+  Executor* executor = nullptr;
+  ListNode waiting;
+  std::size_t bytes = 0;  // since the last round began
 };
 
 SharedMessages::SharedMessages()
@@ -75,35 +124,31 @@ SharedMessages::~SharedMessages() = default;
 
 bool SharedMessages::busy() const { return pacing_->bytes >= kPacedRoundBytes; }
 
-Task<void> SharedMessages::Pace(Executor& executor) {
-  while (busy()) {
-    const std::size_t round = pacing_->round;
-    co_await Yield(executor);
-    if (pacing_->round == round) *pacing_ = {.round = round + 1};
+Task<void> SharedMessages::Pace(Executor& executor, std::size_t bytes) {
+  if (busy()) {
+    pacing_->executor = &executor;
+    Pacing::Awaiter round{*pacing_};
+    co_await round;
   }
+  pacing_->bytes += bytes;
 }
 
 std::shared_ptr<const Buffer> SharedMessages::ShareWhole(std::string_view bytes) {
-  auto body = index_->Find([&](std::string_view other) { return other == bytes; });
-  if (body != nullptr) return body;
-  body = std::make_shared<const Buffer>(std::string(bytes));
-  index_->Add(body);
+  const Index::Found found = index_->Find(bytes, 0);
+  if (found.body != nullptr) return found.body;
+  auto body = std::make_shared<const Buffer>(std::string(bytes));
+  index_->Add(found, body);
   return body;
 }
 
 SharedMessage SharedMessages::Share(std::string bytes) {
   if (bytes.size() < kSharedMessageBytesMin) return {.head = std::move(bytes)};
   pacing_->bytes += bytes.size();
-  int comparisons_left = kBodyComparisonsMax;
-  std::optional<std::size_t> offset;
-  const auto body = index_->Find([&](std::string_view other) {
-    if (comparisons_left > 0) offset = FindSharedBody(bytes, other, comparisons_left);
-    return offset.has_value();
-  });
-  if (body != nullptr) {
-    return {.head = bytes.substr(0, *offset),
-            .body = body,
-            .tail = bytes.substr(*offset + body->size()),
+  const Index::Found found = index_->Find(bytes, kMessageEndBytes);
+  if (found.body != nullptr) {
+    return {.head = bytes.substr(0, found.offset),
+            .body = found.body,
+            .tail = bytes.substr(found.offset + found.body->size()),
             .repeated = true};
   }
   const std::size_t body_bytes = bytes.size() - (2 * kMessageEndBytes);
@@ -111,7 +156,7 @@ SharedMessage SharedMessages::Share(std::string bytes) {
                         .tail = bytes.substr(kMessageEndBytes + body_bytes)};
   message.body =
       std::make_shared<const Buffer>(Buffer(std::move(bytes)).Slice(kMessageEndBytes, body_bytes));
-  index_->Add(message.body);
+  index_->Add(found, message.body);
   return message;
 }
 

@@ -46,8 +46,9 @@ class SharedMessages {
 
   /// Whether other work should run before the next receiver encodes its copy of a message.
   bool busy() const;
-  /// Returns once it is not busy.
-  Task<void> Pace(Executor& executor);
+  /// Returns once it is not busy, in the order of the calls. `bytes`: what the caller then encodes
+  /// or writes, beside what it passes to Share.
+  Task<void> Pace(Executor& executor, std::size_t bytes = 0);
 
   /// Whether a MessageHold on this reactor counts the message's body already.
   bool IsHeld(const SharedMessage& message) const { return holds_.contains(message.body.get()); }
