@@ -13,20 +13,28 @@
 namespace coterie::door::redis {
 namespace {
 
+// Quoting blocks the reactor, so arguments are shortened once a line has the first of these sizes.
+constexpr std::size_t kMonitoredLineBytes = std::size_t{4} << 20;
+constexpr std::size_t kMonitoredArgumentBytesMin = 4096;
+
 /// As MONITOR writes a word: in quotes, and what cannot be seen as an escape.
 void AppendQuoted(std::string& out, std::string_view word) {
-  constexpr std::size_t kBytesMax = 4096;
   constexpr std::string_view kPlain = "\\\"\n\r\t\a\b", kNamed = "\\\"nrtab";
+  constexpr std::string_view kDigits = "0123456789abcdef";
   out += '"';
-  for (const char c : word.substr(0, kBytesMax)) {
-    const std::size_t named = kPlain.find(c);
-    if (named != kPlain.npos) {
-      out += '\\';
-      out += kNamed[named];
-    } else if (c >= ' ' && c <= '~') {
+  for (std::size_t i = 0; i < word.size(); ++i) {
+    if (i >= kMonitoredArgumentBytesMin && out.size() >= kMonitoredLineBytes) {
+      out += fmt::format("... ({} more bytes)", word.size() - i);
+      break;
+    }
+    const char c = word[i];
+    if (c >= ' ' && c <= '~' && c != '\\' && c != '"') {
       out += c;
+    } else if (const std::size_t named = kPlain.find(c); named != kPlain.npos) {
+      out += {'\\', kNamed[named]};
     } else {
-      out += fmt::format("\\x{:02x}", static_cast<unsigned char>(c));
+      const auto byte = static_cast<unsigned char>(c);
+      out += {'\\', 'x', kDigits[byte / 16], kDigits[byte % 16]};
     }
   }
   out += '"';
