@@ -60,13 +60,27 @@ std::size_t BytesOfChanges(const feed::Page& page) {
   return page.changes().empty() ? 0 : page.ByteSizeLong();
 }
 
+/// Advances `position`, so that a second read from "now" misses nothing.
+runtime::Task<Result<feed::Page>> ReadFeedPage(Call* call, std::string* position, Instant until) {
+  auto page = co_await call->parts.feeds->Read(call->name(), *position, kPageBytes, until);
+  if (page) *position = page->next();
+  co_return page;
+}
+
+runtime::Task<Result<feed::Page>> PollFeed(Call* call, std::string position, Instant until) {
+  const auto read = [&](Instant end) { return ReadFeedPage(call, &position, end); };
+  if (until <= call->Now()) co_return co_await read(until);
+  const auto followers = call->state.followed.Join(call->node.world().executor(), call->name());
+  co_return co_await followers->Next<feed::Page>(read, BytesOfChanges, until);
+}
+
 }  // namespace
 
 AsyncResponse ReadFeed(Call* call) {
   std::string from(call->Query("from").value_or(node::Feeds::kNow));
   COT_CO_ASSIGN(const files::FeedStart start, DecodePosition(*call, std::move(from)));
   const Instant until = call->Now() + call->QueryMs("wait_ms", 0, kFeedWaitMaxMs);
-  auto read = co_await call->parts.feeds->Read(call->name(), start.position, kPageBytes, until);
+  auto read = co_await PollFeed(call, start.position, until);
   COT_CO_ASSIGN(feed::Page page, co_await VisibleChanges(call, std::move(read)));
   PrepareForClient(*call, start, page);
   json::Array changes;

@@ -35,14 +35,17 @@ class Followers {
         co_await turn.Prepared(bytes);
         if (!page || bytes > 0 || executor_.Now() >= until) co_return page;
       }
-      const Instant recheck = std::min(until, executor_.Now() + kRecheck);
-      if (changes_ == seen) co_await changed_.WaitUntil(recheck);
+      const bool may_lag = executor_.Now() < lags_until_;
+      const Instant recheck = may_lag ? std::min(until, executor_.Now() + kRecheck) : until;
+      while (changes_ == seen && at_source_ >= kAtSourceMax && executor_.Now() < recheck)
+        co_await changed_.WaitUntil(recheck);
       wait = changes_ == seen ? Duration::zero() : kLag;
     }
-    const Counted counted{++at_source_};
+    const AtSource counted(*this);
     Result<Page> page = co_await read(std::max(until, executor_.Now()));
     if (page && news_bytes(*page) > 0) {
       ++changes_;
+      lags_until_ = executor_.Now() + kLagMax;
       changed_.NotifyAll();
     }
     co_return page;
@@ -52,16 +55,21 @@ class Followers {
   static constexpr std::size_t kAtSourceMax = 16;
   // The source may show news to one follower a little later than to another.
   static constexpr Duration kLag = 100ms;
-  // For a longer lag, and for when those that waited at the source have left.
+  // For a longer lag. Followers of an idle source do not poll.
   static constexpr Duration kRecheck = 1s;
-  struct Counted {
-    ~Counted() { --count; }
-    std::size_t& count;
+  static constexpr Duration kLagMax = 3s;
+  /// When it ends, another follower may take the place.
+  struct AtSource {
+    explicit AtSource(Followers& followers) : all(followers) { ++all.at_source_; }
+    AtSource(const AtSource&) = delete;
+    ~AtSource() { --all.at_source_ == 0 ? all.changed_.NotifyAll() : all.changed_.NotifyOne(); }
+    Followers& all;
   };
 
   runtime::Executor& executor_;
   std::size_t at_source_ = 0;
   std::uint64_t changes_ = 0;
+  Instant lags_until_ = Instant::min();
   runtime::Notification changed_;
   runtime::FanOutWindow reads_;
 };

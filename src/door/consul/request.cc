@@ -227,6 +227,8 @@ Task<Status> Request::ReadLocal() const {
 }
 
 Task<Status> Request::ReserveResponse(std::size_t bytes) {
+  // One change can end many blocking queries at once.
+  if (Has("index")) co_await host.world.memory().messages().Pace(host.world.executor(), bytes);
   Status reserved = co_await memory.Grow(kResponseCopies * std::min(bytes, kResponseBytesMax),
                                          host.world.Now() + mesh::kRegistryTimeout);
   lacks_memory = !reserved;

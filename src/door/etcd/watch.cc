@@ -245,6 +245,7 @@ void WatchSession::MarkReady(Entry& entry) {
 
 Task<void> WatchSession::SendAnswers() {
   runtime::Executor& executor = shared_.keyspace.world().executor();
+  runtime::SharedMessages& fan_out = shared_.keyspace.world().memory().messages();
   for (storage::ReadAttempts attempts;;) {
     while (!answers_.empty()) {
       std::string answer = std::move(answers_.front());
@@ -254,7 +255,9 @@ Task<void> WatchSession::SendAnswers() {
     }
     if (ready_.front() != nullptr) {
       const std::size_t room = co_await stream_.Room();
-      if (ready_.front() == nullptr) continue;  // canceled meanwhile
+      if (fan_out.busy()) co_await fan_out.Pace(executor);
+      // Watchers may have been canceled meanwhile, or created, which is told before their events.
+      if (ready_.front() == nullptr || !answers_.empty()) continue;
       std::deque<std::string> messages = attempts.Run([&] { return TakeEvents(room); });
       if (attempts.missed()) {
         co_await attempts.Fetch();

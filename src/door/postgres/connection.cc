@@ -137,7 +137,9 @@ void Connection::OnTold() {
   if (ended_ || session_ == nullptr || (!idle_ && (running_ || !session_->has_ended()))) return;
   if (!IsWelcome()) return SayGoodbye(Unwelcome());
   // Notifications that the client does not read stay with the session, which bounds them.
-  if (wire_.out().unsent() > door_.limits.unsent_bytes_max && !session_->has_ended()) {
+  const bool must_wait = wire_.out().unsent() > door_.limits.unsent_bytes_max ||
+                         door_.world.memory().messages().busy();
+  if (must_wait && !session_->has_ended()) {
     if (!std::exchange(tells_later_, true)) tasks_.Spawn(TellOnceDrained());
     return;
   }
@@ -176,6 +178,7 @@ Task<bool> Connection::SendNotices() {
 
 Task<void> Connection::TellOnceDrained() {
   const bool open = co_await wire_.out().Drained(door_.limits.unsent_bytes_max);
+  co_await door_.world.memory().messages().Pace(door_.world.executor());
   tells_later_ = false;
   if (open) OnTold();
 }

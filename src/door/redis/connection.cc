@@ -27,6 +27,9 @@ constexpr std::string_view kUnblocked =
 /// Commands of one connection that wait together.
 constexpr Knob kTogetherMax{"redis.pipelined_commands", 256};
 
+/// After publishing so much, counted for each receiver, a client waits for the writes to begin.
+constexpr std::uint64_t kPushedInBatchBytes = 8u << 20;
+
 /// So much of what came is looked at for what its commands are about.
 constexpr std::size_t kLookAheadBytes = 16u << 10;
 
@@ -233,9 +236,11 @@ Connection::Stop Connection::BeginAll() {
   if (traveller_ != nullptr && MustGoBack()) return Stop::kLeaving;
   context_.memory.large = account_.bytes() > door_.world.memory().pool()->limit() / 16;
   std::size_t expected = 0;
+  const std::uint64_t pushed_max = door_.publisher.pushed_bytes() + kPushedInBatchBytes;
   for (std::size_t begun = 0; begun < limits.batch_commands_max; ++begun) {
     if (closing_) return Stop::kClosing;
     if (out_.size() >= limits.batch_bytes_max) return Stop::kBound;
+    if (!following_.empty() || door_.publisher.pushed_bytes() > pushed_max) return Stop::kBound;
     if (crossings_ != nullptr && crossings_->full()) return Stop::kBound;
     const auto state = parser_.Next(input_.unread());
     if (state == RequestParser::State::kMore) return Stop::kInputEnd;
@@ -492,7 +497,9 @@ runtime::Task<void> Connection::Run() {
       }
     }
     for (Stop stop = Stop::kBound; stop != Stop::kInputEnd && stop != Stop::kClosing;) {
+      const std::uint64_t pushed = door_.publisher.pushed_bytes();
       stop = RunBatch();
+      const bool fanned_out = door_.publisher.pushed_bytes() - pushed > kPushedInBatchBytes;
       if (stop == Stop::kSuspended) {
         const bool overdue = door_.world.Now() - unsent_since_ > kReplyPatience;
         const bool may_wait = (suspended_.front().context.command->flags & kBlocking) != 0;
@@ -509,6 +516,7 @@ runtime::Task<void> Connection::Run() {
       }
       if (stop == Stop::kPaused) co_await door_.pause.over.WaitUntil(door_.pause.until);
       if (stop == Stop::kBound) co_await runtime::Yield(door_.world.executor());
+      if (fanned_out) co_await door_.world.memory().messages().Pace(door_.world.executor());
     }
     if (residence_ != nullptr) NoteRead();
   }

@@ -20,6 +20,7 @@ constexpr Duration kLingerPause = 2s;
 /// Written at once; then the client is seen to have taken it.
 constexpr std::size_t kWriteMax = 1u << 20;
 constexpr std::size_t kSmallReplyBytes = 4u << 10;
+constexpr std::size_t kUnpacedPushBytes = 16u << 10;
 
 /// Many clients may get the same reply to such a command at once.
 bool ReadsStream(const Command* command) {
@@ -49,7 +50,7 @@ runtime::Task<void> Discard(runtime::Stream* stream, Discarding* state) {
 
 std::size_t Connection::HeldOutputBytes() const {
   return (sending_bytes_ > 0 ? sending_buffer_bytes_ : 0) + outbox_.own_bytes() + out_.size() +
-         behind_.size();
+         following_.own_bytes() + behind_.size();
 }
 
 bool Connection::ReserveOutput(std::size_t more) {
@@ -113,6 +114,7 @@ runtime::Task<void> Connection::Settle() {
     outbox_.own() += out_;
     out_.clear();
   }
+  if (!following_.empty()) outbox_.Append(std::exchange(following_, {}));
   if (out_.capacity() > kUnrefusedBytes) out_.shrink_to_fit();
   if (outbox_.empty()) {
     if (output_memory_.bytes() > 0) AccountOutput();
@@ -202,6 +204,8 @@ runtime::Task<void> Connection::Flush() {
 
 runtime::Task<void> Connection::FlushPushes() {
   co_await runtime::Yield(door_.world.executor());  // the turn's other messages come along
+  if (outbox_.size() > kUnpacedPushBytes)
+    co_await door_.world.memory().messages().Pace(door_.world.executor(), outbox_.size());
   push_scheduled_ = false;
   co_await Flush();
 }
@@ -212,14 +216,17 @@ bool Connection::HasRoomForPush(const runtime::SharedMessage& message) {
   if (bytes > bytes_max) return false;
   if (bytes <= kUnrefusedBytes) return true;
   const runtime::SharedMessages& shared = door_.world.memory().messages();
-  const bool borrows = !filtering_ && out_.empty() && shared.IsHeld(message);
+  const bool borrows = !filtering_ && (!beginning_ || out_.empty()) && shared.IsHeld(message);
   const std::size_t more = message.size() - (borrows ? message.body->size() : 0);
   // A small message must not cost the connection of a client that is reading a shared one.
   const bool adds_body = message.body != nullptr && !borrows;
   if (!adds_body && HeldOutputBytes() + more <= kUnrefusedBytes) return true;
   // A message cannot be refused, and its publisher's request may be what fills the budget. So one
-  // subscriber's worth of unread output on this reactor needs no room there.
-  return door_.output_bytes + shared.held_bytes() + more <= bytes_max || ReserveOutput(more);
+  // subscriber's worth of unread output on this reactor needs no room there. A stalled subscriber
+  // can use that up, which must not cost the connection of one that keeps up.
+  const bool keeps_up = adds_body && output_bytes() <= kUnrefusedBytes + message.size();
+  const std::size_t allowance = keeps_up ? bytes_max + (bytes_max / 2) : bytes_max;
+  return door_.output_bytes + shared.held_bytes() + more <= allowance || ReserveOutput(more);
 }
 
 void Connection::Push(const runtime::SharedMessage& message) {
@@ -236,8 +243,12 @@ void Connection::Push(const runtime::SharedMessage& message) {
     pushed_ += message.ToString();  // not a reply: it is not left out
     return;
   }
-  if (!out_.empty()) {
-    out_ += message.ToString();  // behind the answer to the SUBSCRIBE that it came by
+  if (beginning_ && !out_.empty()) {
+    out_ += message.ToString();  // before the reply to the command that caused it
+    return AccountOutput();
+  }
+  if (!out_.empty() || !following_.empty()) {
+    following_.Append(message, account_);  // behind the answer to the SUBSCRIBE that it came by
     return AccountOutput();
   }
   outbox_.Append(message, account_);
@@ -249,7 +260,12 @@ void Connection::Push(const runtime::SharedMessage& message) {
 }
 
 void Connection::EndRunOfPushes() {
-  (following_.empty() ? outbox_ : following_).EndRun(door_.world.memory().messages(), account_);
+  runtime::SharedMessages& shared = door_.world.memory().messages();
+  // Without room for another body, the bytes stay its own, which HasRoomForPush limits.
+  if (door_.output_bytes + shared.held_bytes() > door_.options.limits.push_bytes_max &&
+      !runtime::Reservation(account_).TryGrow(kUnrefusedBytes))
+    return;
+  (following_.empty() ? outbox_ : following_).EndRun(shared, account_);
   AccountOutput();
 }
 

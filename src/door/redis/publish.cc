@@ -40,27 +40,53 @@ std::set<std::string, std::less<>>& NamesOf(Connection& connection, Topic topic)
 /// Its name is kept by the connection and by the node, in three nodes of trees.
 std::size_t SubscriptionBytes(std::string_view name) { return 256 + (2 * name.size()); }
 
-/// A message that is encoded once for each version of the protocol.
+/// A message for the subscribers of one name, encoded once for each version of the protocol. They
+/// share a large payload, and small messages in runs.
 class EncodedPush {
  public:
-  explicit EncodedPush(runtime::SharedMessages& shared) : shared_(shared) {}
+  /// `number` counts the node's messages.
+  EncodedPush(runtime::SharedMessages& shared, std::string_view payload, std::uint64_t number,
+              std::size_t subscribers)
+      : shared_(shared),
+        payload_(payload),
+        in_runs_(subscribers > 1),
+        run_place_((number * kGoldenRatio) >> (64 - kRunBits)) {}
 
-  /// `parts` are the same in every call.
-  void SendTo(Connection& connection, std::initializer_list<std::string_view> parts) {
+  /// `names` precede the payload, and are the same in every call. Returns the encoded size.
+  std::size_t SendTo(Connection& connection, std::initializer_list<std::string_view> names) {
     const int protocol = connection.context().protocol;
     runtime::SharedMessage& message = protocol == 2 ? resp2_ : resp3_;
-    if (message.size() == 0) {
-      std::string out;
-      Reply reply(out, protocol);
-      reply.Push(parts.size());
-      for (const std::string_view part : parts) reply.Bulk(part);
-      message = shared_.Share(std::move(out));
-    }
+    if (message.head.empty()) message = Encode(protocol, names);
     connection.Push(message);
+    // This depends only on the message, so all subscribers end their runs at the same ones.
+    if (in_runs_ && run_place_ < message.head.size()) connection.EndRunOfPushes();
+    return message.size();
   }
 
  private:
+  static constexpr int kRunBits = 15;  // a run has about 32 KiB
+  static constexpr std::size_t kPayloadInRunBytesMax = std::size_t{16} << 10;
+  static constexpr std::uint64_t kGoldenRatio = 0x9e3779b97f4a7c15;  // spreads numbers evenly
+
+  runtime::SharedMessage Encode(int protocol, std::initializer_list<std::string_view> names) {
+    runtime::SharedMessage message;
+    Reply reply(message.head, protocol);
+    reply.Push(names.size() + 1);
+    for (const std::string_view name : names) reply.Bulk(name);
+    if (payload_.size() < (in_runs_ ? kPayloadInRunBytesMax : runtime::kSharedMessageBytesMin)) {
+      reply.Bulk(payload_);
+      return message;
+    }
+    message.head += fmt::format("${}\r\n", payload_.size());
+    message.body = shared_.ShareWhole(payload_);
+    message.tail = "\r\n";
+    return message;
+  }
+
   runtime::SharedMessages& shared_;
+  const std::string_view payload_;
+  const bool in_runs_;
+  const std::uint64_t run_place_;
   runtime::SharedMessage resp2_, resp3_;
 };
 
@@ -167,9 +193,9 @@ std::size_t Publisher::DeliverToShard(std::string_view channel, std::string_view
   ++messages_;
   const auto found = shards_.find(channel);
   if (found == shards_.end()) return 0;
-  EncodedPush push(shared_);
+  EncodedPush push(shared_, message, messages_, found->second.size());
   for (const auto& [id, connection] : found->second)
-    push.SendTo(*connection, {"smessage", channel, message});
+    pushed_bytes_ += push.SendTo(*connection, {"smessage", channel});
   return found->second.size();
 }
 
@@ -178,19 +204,19 @@ std::size_t Publisher::Deliver(std::string_view channel, std::string_view messag
   if (channel == Sentinel::kHelloChannel) sentinel_hello_seen_ = true;
   std::size_t receivers = 0;
   if (const auto found = channels_.find(channel); found != channels_.end()) {
-    EncodedPush push(shared_);
+    EncodedPush push(shared_, message, messages_, found->second.size());
     for (const auto& [id, connection] : found->second) {
       if (!connection->user().MaySee(channel, message)) continue;
-      push.SendTo(*connection, {"message", channel, message});
+      pushed_bytes_ += push.SendTo(*connection, {"message", channel});
       ++receivers;
     }
   }
   for (const auto& [pattern, subscribed] : patterns_) {
     if (!GlobMatch(pattern, channel)) continue;
-    EncodedPush push(shared_);
+    EncodedPush push(shared_, message, messages_, subscribed.size());
     for (const auto& [id, connection] : subscribed) {
       if (!connection->user().MaySee(channel, message)) continue;
-      push.SendTo(*connection, {"pmessage", pattern, channel, message});
+      pushed_bytes_ += push.SendTo(*connection, {"pmessage", pattern, channel});
       ++receivers;
     }
   }
