@@ -9,20 +9,21 @@ from resources.kafka_workloads import Session, create, produce, records, wanted
 from resources.workloads import Node
 
 READS = "coterie_kafka_partition_reads_total"
+TAILS = 'coterie_memory_reserved_bytes{consumer="stream_tails"}'
 
 
 class Consumer:
     """Names all its partitions in every fetch, as librdkafka does."""
 
-    def __init__(self, broker, topic, partitions):
-        self.broker, self.topics = broker, wanted(topic, range(partitions))
+    def __init__(self, broker, topic, partitions, isolation=0):
+        self.broker, self.topics, self.isolation = broker, wanted(topic, range(partitions)), isolation
         self.sock = socket.create_connection(broker.address, timeout=300)
 
     def seek(self, partition, offset):
         self.topics[0]["partitions"][partition]["fetch_offset"] = offset
 
     def fetch(self, wait_ms=0):
-        fields = {"topics": self.topics, "min_bytes": 1, "max_wait_ms": wait_ms}
+        fields = {"topics": self.topics, "min_bytes": 1, "max_wait_ms": wait_ms, "isolation_level": self.isolation}
         return self.broker.exchange(self.sock, "Fetch", 12, fields)["responses"][0]["partitions"]
 
     def news(self, wait_ms=0):
@@ -72,6 +73,39 @@ def a_consumer_without_a_session_misses_no_change():
         claim(errors == {"OFFSET_OUT_OF_RANGE"}, "a new topic of that name is empty", errors)
 
 
+def the_end_of_a_transaction_wakes_a_reader_of_committed_records():
+    with DemoCluster(1) as demo, ThreadPoolExecutor(1) as pool:
+        broker = create(Node(demo), "paid", 8)
+        consumer = Consumer(broker, "paid", 8, isolation=1)
+        wait_for("all partitions are served", lambda: not consumer.news())
+        for partition, name in enumerate(("commits", "aborts")):
+            begun = broker.ask("InitProducerId", transactional_id=name, transaction_timeout_ms=900_000)
+            producer = {"producer_id": begun["producer_id"], "producer_epoch": begun["producer_epoch"]}
+            broker.ask("AddPartitionsToTxn", transactional_id=name, topics=[{"name": "paid", "partitions": [partition]}], **producer)
+            data = records(b"open", producer=(*producer.values(), 0), transactional=True)
+            produce(broker, "paid", data, partition, transactional_id=name)
+            read = consumer.fetch()[partition]
+            claim((read["last_stable_offset"], read["high_watermark"]) == (0, 1) and not read["records"], "the record is hidden", read)
+            claim(consumer.fetch()[partition] == read, "an unchanged partition has the same response")
+            waiting = pool.submit(consumer.fetch, 200_000)
+            broker.ask("EndTxn", transactional_id=name, committed=name == "commits", **producer)
+            read = waiting.result(100)[partition]
+            claim(b"open" in read["records"] and bool(read["aborted_transactions"]) == (name == "aborts"), "it learns the outcome", read)
+            consumer.seek(partition, 2)
+
+
+def idle_tails_return_their_memory():
+    with DemoCluster(1, environment={"COTERIE_REQUEST_MEMORY": "16MiB"}) as demo:
+        node, data, share = Node(demo), records(bytes(100_000)), 4 << 20
+        broker = create(node, "filled", 8)
+        wait_for("all partitions are served", lambda: not Consumer(broker, "filled", 8).news())
+        for number in range(160):
+            produce(broker, "filled", data, number % 8)
+        claim(node.metric(TAILS) <= share, "the tails take a quarter of the budget at most", node.metric(TAILS))
+        wait_for("idle tails leave half of that", lambda: node.metric(TAILS) <= share / 2)
+        wait_for("a busy tail is charged", lambda: produce(broker, "filled", data) and node.metric(TAILS) > 0)
+
+
 def idle_consumers_learn_of_a_new_leader():
     with DemoCluster(3, stable_leaders=True) as demo:
         broker = create(Node(demo), "moved", 16)
@@ -93,4 +127,5 @@ def idle_consumers_learn_of_a_new_leader():
 
 
 if __name__ == "__main__":
-    main(idle_consumers_of_5000_partitions_read_none, a_consumer_without_a_session_misses_no_change, idle_consumers_learn_of_a_new_leader)
+    main(idle_consumers_of_5000_partitions_read_none, a_consumer_without_a_session_misses_no_change,
+         the_end_of_a_transaction_wakes_a_reader_of_committed_records, idle_tails_return_their_memory, idle_consumers_learn_of_a_new_leader)
