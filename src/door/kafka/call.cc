@@ -11,9 +11,9 @@ std::int16_t Call::Tell(KafkaError error) const {
   return Code(error);
 }
 
-bool Call::Reserve(std::size_t bytes) {
+bool Call::Reserve(std::size_t more) {
   if (overflows) return false;
-  reserved += bytes;
+  reserved += more;
   if (reserved > door.options.limits.reply_bytes_max) {
     Tell(KafkaError::kMessageTooLarge);
     door.world.log().Info("kafka",

@@ -80,10 +80,8 @@ kafka::Writer KafkaClient::StartRequest(kafka::Api key, std::int16_t version) {
   return out;
 }
 
-Task<Result<std::string>> KafkaClient::Exchange(runtime::Address broker,
-                                                std::vector<std::string> request) {
-  std::string bytes;
-  for (const std::string& piece : request) bytes += piece;
+Task<Result<std::string>> KafkaClient::Exchange(runtime::Address broker, BufferChain request) {
+  std::string bytes = std::move(request).ToString();
   auto round_trip = KafkaRoundTrip(streams_.at(broker).get(), std::move(bytes), correlation_);
   auto response = co_await runtime::WithDeadline(target_.world->executor(), std::move(round_trip),
                                                  RequestDeadline());

@@ -119,7 +119,7 @@ class KafkaClient {
   Task<Status> LogIn(runtime::Address broker);
   Task<Result<std::string>> Authenticate(runtime::Address broker, std::string message);
   /// Returns the response's body. After an error the connection is closed.
-  Task<Result<std::string>> Exchange(runtime::Address broker, std::vector<std::string> request);
+  Task<Result<std::string>> Exchange(runtime::Address broker, BufferChain request);
   Task<Status> FindLeaders();
   Task<Result<kafka::MetadataResponse>> Metadata(bool with_topic);
   Result<runtime::Address> AddressOf(std::int32_t broker) const;

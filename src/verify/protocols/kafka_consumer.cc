@@ -43,7 +43,8 @@ Status DecodeKafkaRecords(const kafka::FetchResponse::PartitionData& fetched, ch
   }
   const std::int64_t from = poll.position.value_or(0);
   std::int64_t end = from;
-  std::string_view left = fetched.records;
+  const std::string batches = fetched.records.ToString();
+  std::string_view left = batches;
   for (std::size_t bytes = 0; bytes < kKafkaPollBytesMax;) {
     const auto head = streams::ReadHead(left);
     if (!head) break;
