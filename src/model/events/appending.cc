@@ -70,9 +70,8 @@ Result<std::optional<std::int64_t>> Applier::FindRepeated(const StreamRecord& st
   if (COT_EVENTS_MUTANT(kStoreRepeated) && loose) return std::nullopt;
   std::optional<std::int64_t> at;
   for (int i = 0; i < write.events_size(); ++i) {
-    COT_ASSIGN(const auto found, rows_.Get(layout::IdKey(stream.slot(), write.events(i).id())));
-    const std::int64_t number =
-        found ? static_cast<std::int64_t>(layout::NumberIn(*found)) : std::int64_t{-1};
+    COT_ASSIGN(const auto found, ids_.Find(stream.slot(), write.events(i).id()));
+    const std::int64_t number = found ? static_cast<std::int64_t>(*found) : std::int64_t{-1};
     if (i == 0) {
       const bool kept = number >= static_cast<std::int64_t>(stream.first());
       const bool as_then =
@@ -220,7 +219,7 @@ Status Applier::AddRun(Write& write, int begin, int end, const Append& append) {
     MoveInto(event, given);
     event.set_position(position);
     event.set_revision(AddPlace(*stream));
-    rows_.Put(layout::IdKey(record.slot(), event.id()), layout::Number(event.revision()));
+    ids_.Set(record.slot(), event.id(), event.revision());
 
     event.SerializeToString(stored.mutable_event());
     if (COT_EVENTS_MUTANT(kUnchained) && position % 5 == 0) shard_.clear_chain();

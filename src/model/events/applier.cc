@@ -54,6 +54,7 @@ storage::Batch Applier::Finish() {
     if (!stream.changed) continue;
     rows_.Put(layout::NameKey(layout::kStreams, name), stream.record.SerializeAsString());
   }
+  ids_.AddTo(batch_);
   rows_.MoveTo(batch_);
   for (storage::Batch::Change& change : delivery_.Finish().TakeChanges()) {
     switch (change.kind) {

@@ -10,6 +10,7 @@
 
 #include "base/ids.h"
 #include "coterie/events.pb.h"
+#include "model/events/id_rows.h"
 #include "model/events/names.h"
 #include "model/events/rows.h"
 #include "model/events/runs.h"
@@ -30,6 +31,7 @@ class Applier {
       : engine_(engine),
         shard_(shard),
         rows_(engine),
+        ids_(engine),
         delivered_(delivered),
         delivery_(engine, delivered_, tail_) {}
 
@@ -96,6 +98,7 @@ class Applier {
   const storage::Engine& engine_;
   ShardRecord& shard_;
   Rows rows_;
+  IdRows ids_;
   storage::Batch batch_;  // events
   std::map<std::string, Kept, std::less<>> streams_;
   std::vector<Kept*> in_run_;         // the stream and the indexes of the current run

@@ -120,6 +120,41 @@ TEST_F(EventRuns, FullRunsAreFoundBehindRemovedOnes) {
   }
 }
 
+TEST_F(EventRuns, StreamsWithTheSameAgeLimitShareOneSearch) {
+  constexpr std::size_t kStreams = 90;
+  constexpr std::uint64_t kAgeMs = 1000;
+  for (std::size_t i = 0; i < kStreams; ++i) {
+    Request request;
+    request.set_at_ms(i);
+    for (const std::string_view prefix : {kAbout, std::string_view()}) {
+      Write& write = *request.mutable_append()->add_writes();
+      write.set_stream(fmt::format("{}s{}", prefix, i));
+      write.set_expected(kAnything);
+      write.add_events()->set_id(fmt::format("{:016}", i));
+      if (!prefix.empty()) write.mutable_limits()->set_max_age_ms(kAgeMs);
+    }
+    Apply(request);
+  }
+  for (const std::size_t expired : {0u, 40u}) {
+    std::string after;
+    engine.gets = 0;
+    EXPECT_EQ(store.ToTrim(kAgeMs + expired, after)->size(), expired);
+    EXPECT_LE(engine.gets, 2 * kStreams + 10) << "each stream and its first place, and one search";
+  }
+}
+
+TEST_F(EventRuns, AnUnknownCommandIsNotTakenForThePreviousAppend) {
+  Request request;
+  request.mutable_append()->add_writes()->set_stream("order-1");
+  const std::string append = request.SerializeAsString();
+  const std::string_view unknown = "\x7a\x01x";  // field 15
+  const model::StateMachine::Command commands[] = {{LogIndex(1), Term(1), append, false},
+                                                   {LogIndex(2), Term(1), unknown, false}};
+  const auto answers = store.Apply(commands, LogIndex(2), Term(1));
+  ASSERT_FALSE(answers);
+  EXPECT_EQ(answers.error().code, ErrorCode::kNewerCommand);
+}
+
 TEST_F(EventRuns, VerificationContinuesInsideAPack) {
   AppendEvents(1010);
   ASSERT_FALSE(engine.content().contains(layout::EventKey(kReadMax)));

@@ -1,6 +1,7 @@
 #include "model/events/store.h"
 
 #include <google/protobuf/arena.h>
+#include <google/protobuf/io/zero_copy_stream_impl_lite.h>
 
 #include <algorithm>
 #include <array>
@@ -13,6 +14,28 @@
 #include "model/events/sealing.h"
 
 namespace coterie::events {
+
+namespace {
+
+/// Replaces `request`, which is in an arena. If it was an append, the memory of its events is used
+/// again; Request::Clear would drop it.
+Status ParseCommand(std::string_view bytes, Request& request) {
+  Append* const previous = request.unsafe_arena_release_append();
+  request.Clear();
+  if (previous != nullptr) {
+    previous->Clear();
+    request.unsafe_arena_set_allocated_append(previous);
+  }
+  google::protobuf::io::ArrayInputStream in(bytes.data(), static_cast<int>(bytes.size()));
+  if (!request.MergeFromBoundedZeroCopyStream(&in, static_cast<int>(bytes.size()))) {
+    return Fail(ErrorCode::kCorruptState, "events: command");
+  }
+  // Every append has a write. So this is the previous one, and the command is of a newer version.
+  if (request.has_append() && request.append().writes().empty()) request.clear_append();
+  return Ok();
+}
+
+}  // namespace
 
 Status Store::Load(storage::Engine& engine) {
   engine_ = &engine;
@@ -45,6 +68,10 @@ Result<std::vector<std::unique_ptr<model::StateMachine::Answer>>> Store::Apply(
   const std::pair last(upto, upto_term);
   Applier applier(*engine_, shard_, delivered_);
   Changes changes;
+  // An arena saves four allocations for each event.
+  alignas(std::max_align_t) std::array<char, 4096> first_block;
+  google::protobuf::Arena arena(first_block.data(), first_block.size());
+  Request& request = *google::protobuf::Arena::CreateMessage<Request>(&arena);
   for (const Command& command : commands) {
     if (const auto part = DecodeImport(command.payload)) {
       if (!answers.empty()) break;  // it comes alone
@@ -53,14 +80,7 @@ Result<std::vector<std::unique_ptr<model::StateMachine::Answer>>> Store::Apply(
       if (changed_) changed_({.everything = true});
       return answers;
     }
-    // An arena saves four allocations for each event.
-    alignas(std::max_align_t) std::array<char, 4096> first_block;
-    google::protobuf::Arena arena(first_block.data(), first_block.size());
-    Request& request = *google::protobuf::Arena::CreateMessage<Request>(&arena);
-    const auto size = static_cast<int>(command.payload.size());
-    if (!request.ParseFromArray(command.payload.data(), size)) {
-      return Fail(ErrorCode::kCorruptState, "events: command");
-    }
+    COT_TRY(ParseCommand(command.payload, request));
     if (!answers.empty() && Applier::IsFirst(request)) break;
     std::tie(upto, upto_term) = std::pair(command.index, command.term);
     changes.everything = changes.everything || request.has_put_subscription();

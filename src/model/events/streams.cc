@@ -155,9 +155,8 @@ Status Applier::RemoveEvent(std::uint64_t slot, EventRecord& record, LastRemoved
   }
   ++removed_events_;
   // An id may have been used again, and is the later event's then.
-  std::string id = layout::IdKey(slot, event.id());
-  COT_ASSIGN(const auto owner, rows_.Get(id));
-  if (owner && layout::NumberIn(*owner) == event.revision()) rows_.Delete(std::move(id));
+  COT_ASSIGN(const auto owner, ids_.Find(slot, event.id()));
+  if (owner == event.revision()) ids_.Set(slot, event.id(), std::nullopt);
   removed[slot] = event.revision();
   for (int i = 0; i + 1 < record.places_size(); i += 2)
     removed[record.places(i)] = record.places(i + 1);

@@ -85,7 +85,14 @@ runtime::Task<Result<Reply>> EventKeyspaces::Ask(std::string keyspace, Request r
 runtime::Task<Result<Reply>> EventKeyspaces::AskShard(ShardId shard, const Request* request,
                                                       Instant deadline) {
   const Retry retry = IsIdempotent(*request) ? Retry::kIdempotent : Retry::kIfMisrouted;
-  return host_.shards.Call(shard, *request, {.deadline = deadline, .retry = retry});
+  // To retry, the client would keep a second copy of all events.
+  Retrier retrier(host_.world.executor(), {.deadline = deadline, .retry = retry});
+  const CallOptions once{.deadline = deadline};
+  for (;;) {
+    auto reply = co_await host_.shards.Call(shard, *request, once);
+    if (reply || !retrier.Allows(reply.error())) co_return reply;
+    co_await retrier.Pause();
+  }
 }
 
 NodeId EventKeyspaces::LeaderOf(std::string_view keyspace) const {
