@@ -97,7 +97,11 @@ def places(frames):
 
 def end_after(seconds):
     """Lets the main thread go on with Overdue then."""
-    def overdue(*_):
+    def overdue(_, interrupted):
+        # psycopg2 discards an exception from the codec of a notice, and the statement's notices with it, which looks like a wrong answer.
+        if interrupted and interrupted.f_globals.get("__package__") == "encodings":
+            signal.setitimer(signal.ITIMER_REAL, 0.01)
+            return
         signal.alarm(60)  # what is left to do may hang, too
         names = {thread.ident: thread.name for thread in threading.enumerate()}
         where = [f"{names.get(ident, ident)} at {places(traceback.extract_stack(frame))}" for ident, frame in sys._current_frames().items()]
