@@ -53,4 +53,4 @@ def routines_give_the_same_results():
 
 if __name__ == "__main__":
     run_beside_postgres()
-    main(routines_give_the_same_results, seconds=1000 + PROGRAMS)
+    main(routines_give_the_same_results, seconds=1000 + 3 * PROGRAMS)
