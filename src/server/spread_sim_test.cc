@@ -52,8 +52,7 @@ Task<std::optional<KafkaResponse<Request>>> ExchangeKafka(World* world, std::str
   out.set_flexible(flexible);
   if (flexible) out.Tags(0);
   kafka::Write(out, version, request);
-  std::string bytes;
-  for (const std::string& piece : std::move(out).Finish()) bytes += piece;
+  std::string bytes = std::move(out).Finish().ToString();
   auto stream = co_await world->network().Connect({std::move(host), kKafkaPort}, 1s);
   if (!stream) co_return std::nullopt;
   const Status written = co_await (*stream)->Write(std::move(bytes));
