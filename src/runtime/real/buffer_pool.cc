@@ -120,7 +120,7 @@ std::size_t IdleBufferBytesMax(const MemoryPool& budget) {
   // Large requests wait from three quarters of the limit on. By then the pool is empty.
   const std::size_t share = budget.limit() / 4 * 3;
   const std::size_t unused = share - std::min(share, budget.total());
-  return std::min({unused, budget.limit() / 8, kIdleBufferBytesCap});
+  return std::min({unused, budget.limit() / 4, kIdleBufferBytesCap});
 }
 
 Task<void> RunBufferPool(World* world) {

@@ -20,7 +20,7 @@ class World;
 /// their pages in again costs more than filling them. All calls are thread-safe.
 class BufferPool final : public BlockAllocator {
  public:
-  static constexpr Duration kIdleTimeMax = 3s;
+  static constexpr Duration kIdleTimeMax = 10s;
   struct Stats {
     std::size_t used_bytes = 0;
     std::size_t idle_bytes = 0;

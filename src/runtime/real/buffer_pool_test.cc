@@ -65,7 +65,7 @@ TEST_F(BufferPoolTest, ReturnsMemoryWhenIdleOrShort) {
 
 TEST_F(BufferPoolTest, GetsOnlyWhatRequestsLeave) {
   const auto budget = std::make_shared<MemoryPool>(64 * kBlock);
-  EXPECT_EQ(IdleBufferBytesMax(*budget), 8 * kBlock);
+  EXPECT_EQ(IdleBufferBytesMax(*budget), 16 * kBlock);
   MemoryCharge charge(budget, MemoryConsumer::kKafka, 45 * kBlock);
   EXPECT_EQ(IdleBufferBytesMax(*budget), 3 * kBlock);
   charge.Resize(100 * kBlock);
