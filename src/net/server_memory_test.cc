@@ -5,6 +5,7 @@
 #include <array>
 #include <memory>
 #include <string>
+#include <vector>
 
 #include "net/http1_server.h"
 #include "net/http2_server.h"
@@ -184,6 +185,35 @@ TEST_F(ServerMemory, MessagesShareABodyOnlyIfItIsEqual) {
   EXPECT_TRUE(shares("id=11" + value + "nonce=1000"));
   value[value.size() / 2] = 'x';
   EXPECT_FALSE(shares("id=10" + value + "nonce=10"));
+}
+
+TEST_F(ServerMemory, ManyMessagesWithEqualEndsAreAllShared) {
+  runtime::SharedMessages& messages = world_.memory().messages();
+  const std::string padding(3000, 'p');
+  const auto share = [&](std::size_t i) {
+    return messages.Share(padding + std::to_string(i) + padding);
+  };
+  std::vector<runtime::SharedMessage> first(200);
+  for (std::size_t i = 0; i < first.size(); ++i) first[i] = share(i);
+  for (std::size_t i = 0; i < first.size(); ++i) EXPECT_EQ(share(i).body, first[i].body) << i;
+}
+
+runtime::Task<void> EncodeTwice(runtime::World* world, std::string* order, char name) {
+  for (int i = 0; i < 2; ++i) {
+    co_await world->memory().messages().Pace(world->executor(), std::size_t{8} << 20);
+    *order += name;
+  }
+}
+
+TEST_F(ServerMemory, PacedReceiversTakeTurns) {
+  std::string order;
+  runtime::Scope staying, leaving;
+  for (const char name : {'a', 'b', 'x', 'c'})
+    (name == 'x' ? leaving : staying).Spawn(EncodeTwice(&world_, &order, name));
+  EXPECT_EQ(order, "a");
+  leaving.Cancel();
+  world_.executor().RunFor(1s);
+  EXPECT_EQ(order, "aabcbc");
 }
 
 // A call that waits for memory does not hold up the small ones on its connection.

@@ -23,7 +23,7 @@ from support.data_models import ADMIN, request
 
 RECEIVERS = int(os.environ.get("RECEIVERS", "60"))
 VALUE = random.Random(1).randbytes(450_000).hex().encode()
-PARTS = [VALUE[at:at + 4000] for at in range(0, len(VALUE), 4000)]  # for MONITOR and NOTIFY, which limit their length
+PARTS = [VALUE[at:at + 4000] for at in range(0, len(VALUE), 4000)]  # NOTIFY limits their length
 KURRENT = 2113
 WINDOW = struct.pack(">I", 1 << 24)
 
@@ -125,12 +125,46 @@ def redis_publish(demo):
         check_delivery(node, "redis", clients, b"$4\r\nnews\r\n$%d\r\n%s\r\n" % (len(VALUE), VALUE))
 
 
+def redis_bursts(demo):
+    node = Node(demo)
+    with receivers(lambda _: Receiver(node, redis.PORT, redis.encode("SUBSCRIBE", "burst"))) as clients:
+        expect_all(clients, b"subscribe")
+        for size in (1000, 17_000):
+            values = [VALUE[at:at + size] for at in range(0, len(VALUE), size)]
+            redis.pipeline(node, [("PUBLISH", "burst", value) for value in values])
+            check_delivery(node, "redis", clients, b"".join(redis.encode("message", "burst", value) for value in values))
+
+
+def redis_subscribers_with_replies_pending(demo):
+    node = Node(demo)
+    commands = [("HELLO", 3), ("SUBSCRIBE", "busy"), ("PUBLISH", "busy", "own"), ("INCR", "busy")]
+    with receivers(lambda _: Receiver(node, redis.PORT, b"".join(redis.encode(*one) for one in commands[:2]))) as clients:
+        expect_all(clients, b"subscribe")
+        for client in clients:
+            client.sock.sendall(b"".join(redis.encode(*one) for one in commands[2:]))
+        wait_for("all commands have run", lambda: redis.call(node, "GET", "busy") == str(RECEIVERS))
+        for client in clients:
+            client.sock.sendall(redis.encode("UNSUBSCRIBE"))
+            for _ in clients:
+                client.expect(b"own\r\n")
+            client.expect(b"unsubscribe")
+
+
 def redis_monitor(demo):
     node = Node(demo)
     with receivers(lambda _: Receiver(node, redis.PORT, redis.encode("MONITOR"))) as clients:
         expect_all(clients, b"+OK")
-        redis.pipeline(node, [("RPUSH", "monitored", *PARTS)])
-        check_delivery(node, "redis", clients, b'" "'.join(PARTS) + b'"\r\n')
+        redis.pipeline(node, [("RPUSH", "monitored", VALUE)])
+        check_delivery(node, "redis", clients, VALUE + b'"\r\n')
+
+
+def redis_monitor_marks_a_shortened_argument(demo):
+    node = Node(demo)
+    with contextlib.closing(Receiver(node, redis.PORT, redis.encode("MONITOR"))) as client:
+        client.expect(b"+OK")
+        redis.call(node, "ECHO", b'\xfe"\\\n' + bytes(1_100_000))
+        client.expect(rb'"\xfe\"\\\n\x00')
+        client.expect(b' more bytes)"\r\n')
 
 
 def redis_xread(demo):
@@ -168,6 +202,15 @@ def change_feed(demo):
     with receivers(lambda _: HttpReceiver(node, ADMIN, "GET /keyspaces/main/follow")) as clients:
         expect_all(clients, b"\n\n")
         etcd.put(node, b"followed", VALUE)
+        check_delivery(node, "admin", clients, VALUE)
+
+
+def change_feed_long_poll(demo):
+    node = Node(demo)
+    position = json.loads(request(node.host, ADMIN, "GET", "/keyspaces/main/feed"))["next"]
+    target = f"GET /keyspaces/main/feed?from={position}&wait_ms=5000"
+    etcd.put(node, b"polled", VALUE)  # first, since a slow machine could outlast the longest wait
+    with receivers(lambda _: HttpReceiver(node, ADMIN, target)) as clients:
         check_delivery(node, "admin", clients, VALUE)
 
 
@@ -212,5 +255,6 @@ def consul_blocking_query(demo):
 
 if __name__ == "__main__":
     SETTINGS = {"COTERIE_MEMORY": "256MiB", "COTERIE_REACTORS": "2", "COTERIE_REQUEST_TIMEOUT": "60s"}
-    main(redis_publish, redis_monitor, redis_xread, etcd_watch, etcd_gateway_watch, change_feed, sql_notify, kurrent_subscription,
+    main(redis_publish, redis_bursts, redis_subscribers_with_replies_pending, redis_monitor, redis_monitor_marks_a_shortened_argument,
+         redis_xread, etcd_watch, etcd_gateway_watch, change_feed, change_feed_long_poll, sql_notify, kurrent_subscription,
          event_stream, consul_blocking_query, cluster=DemoCluster(1, options=["--production-defaults"], environment=SETTINGS))
