@@ -1,4 +1,5 @@
 // Streams and the groups that consume them, as JSON.
+#include <fmt/format.h>
 #include <simdjson.h>
 
 #include <algorithm>
@@ -148,6 +149,16 @@ Status PermitDeadLetters(const Call& call, const StreamInfo& info) {
   return target.empty() ? Ok() : call.PermitOnStreams(access::kWrite, "stream", target);
 }
 
+runtime::Task<Result<Streams::Read>> FetchOrWait(Call* call, StreamPartition partition,
+                                                 std::int64_t from, bool committed, Instant until) {
+  Streams& all = *call->parts.streams;
+  auto read = co_await all.Fetch(partition, from, kReadBytes, committed, call->deadline);
+  if (!read || !read->batches.empty() || call->Now() >= until) co_return read;
+  std::vector<std::pair<StreamPartition, std::int64_t>> waits = {{partition, from}};
+  co_await all.AwaitMore(std::move(waits), until);
+  co_return co_await all.Fetch(partition, from, kReadBytes, committed, call->deadline);
+}
+
 }  // namespace
 
 AsyncResponse ListStreams(Call* call) {
@@ -244,13 +255,16 @@ AsyncResponse FetchRecords(Call* call) {
     if (!number) co_return Fail(ErrorCode::kInvalidArgument, "'from': start, end or an offset");
     from = static_cast<std::int64_t>(*number);
   }
-  COT_CO_ASSIGN(auto read,
-                co_await all.Fetch(partition, from, kReadBytes, committed, call->deadline));
-  if (read.batches.empty() && wait.count() > 0) {
-    std::vector<std::pair<StreamPartition, std::int64_t>> waits = {{partition, from}};
-    co_await all.AwaitMore(std::move(waits), until);
-    COT_CO_ASSIGN(read, co_await all.Fetch(partition, from, kReadBytes, committed, call->deadline));
-  }
+  const auto fetch = [&](Instant end) {
+    return FetchOrWait(call, partition, from, committed, end);
+  };
+  const auto news_bytes = [](const Streams::Read& read) { return read.batches.size(); };
+  const auto followers = call->state.followed.Join(
+      call->node.world().executor(),
+      fmt::format("{}/{}/{}/{}", call->name(), partition.number, from, committed));
+  auto fetching =
+      wait.count() > 0 ? followers->Next<Streams::Read>(fetch, news_bytes, until) : fetch(until);
+  COT_CO_ASSIGN(const auto read, co_await std::move(fetching));
   co_return RecordsReply(read, from, call->QueryNumber("count").value_or(kRecordsMax));
 }
 

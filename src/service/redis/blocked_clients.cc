@@ -145,6 +145,17 @@ struct BlockedClients::Line {
   runtime::Scope listening;  // last: its task uses everything above
 };
 
+/// Lasts as long as a client is in its window.
+struct BlockedClients::FirstReads {
+  FirstReads(BlockedClients& all, std::string key)
+      : owner(all), stream(std::move(key)), window(all.world_.executor()) {}
+  ~FirstReads() { owner.first_reads_.erase(stream); }
+
+  BlockedClients& owner;
+  const std::string stream;
+  runtime::FanOutWindow window;
+};
+
 /// In the lines of its keys, for as long as it waits.
 class BlockedClients::Place {
  public:
@@ -257,13 +268,29 @@ Task<std::string> BlockedClients::Run(Context context, OwnedWords words) {
     Context first = context;
     // A new reader must not use the reservation of those that wait here.
     if (!others) first.operation = OperationOf(context, waiter, /*is_retry=*/false);
-    reply = co_await run_(std::move(first), std::move(words));
+    auto attempt = command.id == CommandId::kXread && !waiter.lines.empty()
+                       ? ReadInTurn(std::move(first), std::move(words), waiter.lines.front().first)
+                       : run_(std::move(first), std::move(words));
+    reply = co_await std::move(attempt);
     if (reply == kPopDeferred && !reads) reply = co_await Look(context, &waiter);
     if (reply == kPopDeferred) reply = co_await run_(context, waiter.words);
   }
   if (!IsNull(reply)) co_return reply;
   reply = co_await Wait(context, &waiter);
   if (IsNull(reply) && !waiter.abandoned.empty()) co_await Withdraw(std::move(context), &waiter);
+  co_return reply;
+}
+
+Task<std::string> BlockedClients::ReadInTurn(Context context, OwnedWords words,
+                                             std::string stream) {
+  std::weak_ptr<FirstReads>& known = first_reads_[stream];
+  const auto reads =
+      known.expired() ? std::make_shared<FirstReads>(*this, std::move(stream)) : known.lock();
+  known = reads;
+  runtime::FanOutWindow::Turn turn(reads->window);
+  co_await turn.Wait();
+  std::string reply = co_await run_(std::move(context), std::move(words));
+  co_await turn.Prepared(reply.size());
   co_return reply;
 }
 

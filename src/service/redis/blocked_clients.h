@@ -44,6 +44,7 @@ class BlockedClients {
   runtime::Task<std::string> Run(Context context, OwnedWords words);
 
  private:
+  struct FirstReads;
   struct Line;
   struct Waiter;
   class Place;
@@ -55,6 +56,8 @@ class BlockedClients {
   std::int64_t Check(const Context& context, const OwnedWords& words, std::string& reply);
   /// Puts the last ids of streams in the place of "$". "", or why that failed.
   runtime::Task<std::string> NameLast(Context context, OwnedWords* words);
+  /// The first try of an XREAD. Many clients that are behind in a stream take turns.
+  runtime::Task<std::string> ReadInTurn(Context context, OwnedWords words, std::string stream);
   runtime::Task<std::string> Wait(Context context, Waiter* waiter);
   /// Cancels the reservations that a consumer leaves behind, for which its group would wait in
   /// vain.
@@ -81,6 +84,7 @@ class BlockedClients {
   std::uint64_t arrived_ = 0;
   std::uint64_t claimant_id_ = 0;  // drawn on first use
   Instant probed_until_ = Instant::min();
+  std::map<std::string, std::weak_ptr<FirstReads>> first_reads_;
   std::map<LineName, std::unique_ptr<Line>> lines_;  // none is empty
 };
 
