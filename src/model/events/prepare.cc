@@ -28,7 +28,7 @@ constexpr int kWritesMax = 100;
 constexpr int kEventsMax = 10'000;
 constexpr Knob kRunEvents("events.run_events", kRunMax);
 /// Reading one event loads its whole pack, and removing one rewrites it.
-constexpr Knob kPackBytes("events.pack_bytes", 16u << 10, 128);
+constexpr Knob kPackBytes("events.pack_bytes", 8u << 10, 128);
 constexpr std::string_view kMetadata = "$metadata";
 constexpr std::string_view kTombstone = "$streamDeleted";
 

@@ -57,12 +57,12 @@ class EventRuns : public ::testing::Test {
 
 TEST_F(EventRuns, OnlyIdsHaveARecordEach) {
   AppendEvents(100);
-  EXPECT_EQ(engine.content().size(), 109u);
+  EXPECT_EQ(engine.content().size(), 110u);
 }
 
 TEST_F(EventRuns, AlternatingTypesCostTwoRecordsEach) {
   AppendEvents(100, 5);
-  EXPECT_EQ(engine.content().size(), 117u);
+  EXPECT_EQ(engine.content().size(), 118u);
 }
 
 TEST_F(EventRuns, WithoutSizesTheRecordsAreThoseOfVersion11) {
@@ -93,7 +93,7 @@ TEST_F(EventRuns, AReadLoadsEachPackOnce) {
     request.mutable_read()->set_from(backward ? 99 : 0);
     engine.gets = 0;
     EXPECT_EQ(store.Read(request)->found_size(), 100);
-    EXPECT_EQ(engine.gets, 3u) << "the stream and two packs";
+    EXPECT_EQ(engine.gets, 4u) << "the stream and three packs";
   }
 }
 
