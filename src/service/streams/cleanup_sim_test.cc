@@ -48,8 +48,8 @@ class StreamCleanup : public ::testing::TestWithParam<std::uint64_t> {
   }
 
   /// Calls a method at the first node until it succeeds.
-  template <class T, class... Parameters, class... Arguments>
-  T Call(runtime::Task<Result<T>> (StreamKeyspaces::*method)(Parameters...),
+  template <class T, class Service, class... Parameters, class... Arguments>
+  T Call(runtime::Task<Result<T>> (Service::*method)(Parameters...),
          const Arguments&... arguments) {
     for (int attempt = 0;; ++attempt, Wait(500ms)) {
       Result<T> result = cluster_.Run<T>(NodeId(1), [&](Node& node) {
