@@ -157,6 +157,7 @@ coterie_cluster_test(s3_lifecycle_long protocols/files/e2e_s3_lifecycle.py ENVIR
 coterie_cluster_test(s3_drawn_long protocols/files/e2e_s3_drawn.py ENVIRONMENT REQUESTS=3000 SEED=2 PACKAGES s3_server)
 coterie_cluster_test(kafka_compaction_peer_long protocols/kafka/kafka_compaction_peer.py PACKAGES kafka_software)
 coterie_cluster_test(kafka_peer_long protocols/kafka/kafka_peer.py PACKAGES kafka_software)
+coterie_cluster_test(kafka_power_cuts_long protocols/kafka/e2e_kafka_segments.py ARGS power_cuts ENVIRONMENT POWER_CUTS=20)
 coterie_cluster_test(mesh_delta_long protocols/mesh/e2e_mesh_envoy.py ENVIRONMENT DELTA_XDS=1 PACKAGES mesh_clients)
 coterie_cluster_test(mesh_rotation_long protocols/mesh/e2e_mesh_envoy.py
                      ARGS sidecars certificates ENVIRONMENT ROTATIONS=12 PACKAGES mesh_clients)

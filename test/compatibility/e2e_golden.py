@@ -10,6 +10,7 @@ import signal
 import subprocess
 import sys
 import tempfile
+import time
 from dataclasses import dataclass
 from functools import partial
 from pathlib import Path
@@ -17,6 +18,7 @@ from pathlib import Path
 from claims import HERE, claim, main, wait_for
 from golden import checks, checks_operations, checks_v10, checks_v11
 from golden.loopback import isolate
+from protocols.kafka.kafka_wire import Broker, batch
 
 NEWEST = int(re.search(r"kNewestVersion = (\d+);", (HERE.parent / "src/node/host/config.h").read_text())[1])
 RELEASED = (1, 9, 10, 11)
@@ -213,12 +215,32 @@ def the_first_release_opens():
             wait_for("it takes writes", lambda: checks.run("etcdctl", "put", "new", "1", user="") == "OK")
 
 
+def a_stored_topic_is_appended_to_and_compacted():
+    """New batches, which go to a segment file, replace the old records of partition 0 and join the one of partition 1."""
+    broker, value = Broker("127.0.0.1", login=("root", "root-password")), "/long" * 2000
+
+    def records(partition):
+        return checks.kcat("-C", "-t", "clicks", "-p", str(partition), "-f", "%k %s\n")
+
+    for partition in (0, 1):
+        for text in (value.upper(), value):
+            sent = batch([(int(time.time() * 1000), b"ann", text.encode())])
+            wait_for("a batch is appended",
+                     lambda to=partition, sent=sent: broker.leader("clicks", to).produce("clicks", sent, to)["error_code"] == "NONE")
+    changes = ("cleanup.policy", 0, "compact"), ("max.compaction.lag.ms", 0, "100")
+    wait_for("compaction is turned on", lambda: broker.alter("clicks", *changes) == "NONE")
+    compare("after the compaction", [checks.Case("partition 0", partial(records, 0), f"ann {value}"),
+                                     checks.Case("partition 1", partial(records, 1), f"bo /{'help' * 20}\nann {value}")])
+
+
 def opens(archive):
     with unpacked(archive.path) as home:
         with demo(home / "demo", archive, archive.user):
             compare("at the first start", archive.stored_values(home, restored=False))
         with demo(home / "demo", archive, archive.user):
             compare("after a restart", [*archive.stored_values(home, restored=False), *archive.continued_work(home, restored=False)])
+            if archive.path in VERSIONS.values():
+                a_stored_topic_is_appended_to_and_compacted()
 
 
 def restores(archive):

@@ -106,8 +106,9 @@ def writers():
         return "" if answer == str(number) else f"failed: {answer}"
 
     def produce(number):
+        line = f"{number:>{number % 2 * 10_000}}\n"  # large batches are stored apart from small ones
         return checks.run("kcat", "-b", "127.0.0.1,127.0.0.2", "-X", "security.protocol=sasl_plaintext", "-X", "sasl.mechanism=PLAIN", "-X",
-                          "sasl.username=root", "-X", "sasl.password=root-password", "-P", "-t", "load", stdin=f"{number}\n")
+                          "sasl.username=root", "-X", "sasl.password=root-password", "-P", "-t", "load", stdin=line)
 
     def objects():
         keys = files.elements("load?list-type=2", "Contents", "Key").split()

@@ -20,6 +20,7 @@ PAXOS_DATABASE = 12
 MIB = 1 << 20
 TABLE_FOOTER_BYTES = 53  # most of it is unused
 ENCRYPTION_HEADER_BYTES = 4096  # it has two copies of its fields
+SEGMENT_HEADER_BYTES = 4096
 
 
 def metric(cluster, node, series):
@@ -35,6 +36,11 @@ def comparisons(cluster, result):
 def tables_of(cluster, node, engine):
     root = cluster.directory / node
     return sorted(path for pattern in ("", "lanes/*/") for path in root.glob(f"{pattern}{engine}/**/*.sst"))
+
+
+def segments_of(cluster, node):
+    root = cluster.directory / node
+    return sorted(path for pattern in ("", "lanes/*/") for path in root.glob(f"{pattern}streams-large/segments/*.seg"))
 
 
 def rebuilds_of(cluster, node):
@@ -62,6 +68,10 @@ def try_to_flip(cluster, node, store, draw):
     if store == "wal":
         path = max(path for path in (cluster.directory / node / "wal").glob("wal-*.log") if frames(path))
         offset, size, _ = frames(path)[0]
+    elif store == "segments":
+        path = draw.choice(segments_of(cluster, node))
+        offset = SEGMENT_HEADER_BYTES + (ENCRYPTION_HEADER_BYTES if path.read_bytes().startswith(b"COTCRYPT") else 0)
+        size = 3000  # of the first batch; padding follows it
     else:
         path = draw.choice(tables_of(cluster, node, store))
         offset = ENCRYPTION_HEADER_BYTES if path.read_bytes().startswith(b"COTCRYPT") else 0
@@ -99,6 +109,7 @@ def three_nodes_are_whole_again_without_any_read():
                 ("n1", "cells", True),
                 ("n2", "wal", False),
                 ("n2", "cells", False),
+                ("n2", "segments", False),
                 ("n3", "streams-large", False),
                 ("n3", "registers", False),
                 ("n3", "groups", True),

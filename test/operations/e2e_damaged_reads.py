@@ -35,8 +35,8 @@ def fill(cluster):
     table.rows = [row for row in table.rows if not row.client.asynchronous]
     for row in table.rows:
         if not isinstance(row.client, Bucket):
-            has_blobs = row.client.name in ("Kafka records", "queues")
-            row.client.value = functools.partial(long_value, (300, 1500, 2500) if has_blobs else (300,))
+            has_segments = row.client.name in ("Kafka records", "queues")
+            row.client.value = functools.partial(long_value, (300, 1500, 2500) if has_segments else (300,))
     for _ in range(2):
         cluster.wait_until_healthy()
         for row in table.rows * 20:
@@ -51,10 +51,10 @@ def fill(cluster):
 
 
 def flip_in(engine, draw):
-    """Flips any bit of the engine's tables and blob files."""
+    """Flips any bit of the engine's tables and segment files."""
 
     def flipped():  # a compaction may delete a file meanwhile
-        files = sorted(path for path in engine.rglob("*") if path.suffix in (".sst", ".blob"))
+        files = sorted(path for path in engine.rglob("*") if path.suffix in (".sst", ".seg"))
         (path,) = draw.choices(files, [path.stat().st_size for path in files])
         offset = draw.randrange(path.stat().st_size)
         flip(path, offset, draw)

@@ -16,6 +16,8 @@ from support.disk_faults import EtcdKeys, RedisKeys, Refused, SlowDisk, SqlKeys
 
 KEYS, BATCH = 3000, 100
 CART, MAIN = 0, 1  # the Redis databases of the demo's leaderless and Raft keyspaces
+# The bytes of a batch, and how often the records are sent. What a restart replays stays in memory, if it fits the shard's tail.
+TOPICS = {"in-engine": (2000, 1), "in-segments": (50_000, 3)}
 
 
 def value_of(number, size=1024):
@@ -43,7 +45,7 @@ def everything_answers(demo, name, clients, why):
 
 
 def load_and_restart(demo):
-    """Afterwards the first keys are only on disk. Returns the records of the Kafka topic."""
+    """Afterwards the first keys are only on disk. Returns the records of each Kafka topic."""
     clients = clients_of(demo)
     clients["sql"].create()
     for client in clients.values():
@@ -51,11 +53,12 @@ def load_and_restart(demo):
             client.put({number: value_of(number) for number in range(first, first + BATCH)})
     for number in range(300):  # a leaderless store reads all its data at the start: it must not fit the cache
         clients["leaderless"].client.set(f"other{number}", value_of(number, 100_000))
-    created = demo.coterie("stream", "create", "log", "--partitions", "1")
-    claim(created.code == 0, "a stream is created", created)
     records = "".join(f"{value_of(number)}\n" for number in range(KEYS))
-    produced = run("kcat", "-P", "-b", demo.nodes["n1"]["address"], "-t", "log", "-X", "batch.size=2000", stdin=records)
-    claim(produced.code == 0, "records are produced", produced)
+    for topic, (size, times) in TOPICS.items():
+        created = demo.coterie("stream", "create", topic, "--partitions", "1")
+        claim(created.code == 0, "a stream is created", created)
+        produced = run("kcat", "-P", "-b", demo.nodes["n1"]["address"], "-t", topic, "-X", f"batch.size={size}", stdin=records * times)
+        claim(produced.code == 0, "records are produced", produced)
     claim(demo.coterie("demo", "--stop", "--dir", demo.directory).code == 0, "the demo stops")
     started = demo.coterie("demo", "--detach", "--nodes", "1", "--dir", demo.directory)
     claim(started.code == 0, "the demo starts again", started)
@@ -86,9 +89,10 @@ def cold_reads_hold_up_nobody_else():
         for protocol in ("etcd", "sql"):
             found = while_the_disk_is_held(f"a scan over {protocol}", cold[protocol].count)
             claim(found == KEYS, f"the scan over {protocol} sees every key once", found)
-        consume = ("kcat", "-C", "-b", demo.nodes["n1"]["address"], "-t", "log", "-o", "beginning", "-e", "-q")
-        consumed = while_the_disk_is_held("a Kafka fetch", lambda: run(*consume))
-        claim(consumed.out == records, "every record is fetched, in order", consumed.err)
+        for topic, (_, times) in TOPICS.items():
+            consume = ("kcat", "-C", "-b", demo.nodes["n1"]["address"], "-t", topic, "-o", "beginning", "-e", "-q")
+            consumed = while_the_disk_is_held(f"a fetch of the topic {topic}", lambda consume=consume: run(*consume))
+            claim(consumed.out == records * times, "every record is fetched, in order", consumed.err)
         with disk.fault("slow-reads"):
             for protocol in ("raft", "leaderless"):
                 claim(cold[protocol].count() == KEYS, f"SCAN sees every key of a {protocol} keyspace on a slow disk")

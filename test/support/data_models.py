@@ -261,8 +261,14 @@ class Topic(Client):
         leaders = {one["partition_index"]: one["leader_id"] for one in kafka_result(found["topics"][0])["partitions"]}
         return {one["node_id"]: Broker(one["host"], one["port"]) for one in found["brokers"]}[leaders[partition]]
 
+    @staticmethod
+    def key(value):
+        """Every third batch is large enough for a segment file."""
+        return value * (5000 // len(value) + 1) if int(value.rpartition(b"-")[2]) % 3 == 1 else None
+
     def put(self, host, number):
-        partition, records = number % self.partitions, batch([(int(time.time() * 1000), None, self.value(number).encode())])
+        value = self.value(number).encode()
+        partition, records = number % self.partitions, batch([(int(time.time() * 1000), self.key(value), value)])
         kafka_result(self.leader(host, partition).produce(self.topic, records, partition))
 
     def read(self, host, _numbers):
@@ -273,7 +279,7 @@ class Topic(Client):
             while offset < end:
                 fetched = kafka_result(leader.fetch(self.topic, offset, partition))["records"]
                 records = [record for one in batches(fetched) for record in one["records"]]
-                values += [value.decode() for *_, value in records]
+                values += [("" if key == self.key(value) else "with a wrong key: ") + value.decode() for *_, key, value in records]
                 offset = records[-1][0] + 1
         return numbered(values)
 

@@ -99,6 +99,10 @@ def wait_until_archived(cluster, *backup, keyspaces=None, evidence=lambda: ""):
     return datetime.now(UTC).strftime("%Y-%m-%d %H:%M:%S.%f")[:-3]
 
 
+def active_versions(demo):
+    return {json.loads(demo.admin_request(name, "/status"))["active_version"] for name in demo.nodes}
+
+
 def finalize(cluster):
     does(cluster, "upgrade", "finalize")
     hosts = [node["address"] for node in cluster.nodes.values()]

@@ -1,5 +1,5 @@
 // Preloaded into a node, it slows down or holds the reads and writes of RocksDB's table and blob
-// files. Marker files in the directory $SLOW_DISK switch each fault on:
+// files, and of segment files. Marker files in the directory $SLOW_DISK switch each fault on:
 //
 //   slow-reads   nothing is in the page cache, and a read takes 5 ms
 //   hold-reads   nothing is in the page cache, and a read waits until the marker is gone
@@ -37,7 +37,8 @@ static bool IsTable(int fd) {
   if (length < 0) return false;
   path[length] = '\0';
   const char* suffix = strrchr(path, '.');
-  return suffix != NULL && (strcmp(suffix, ".sst") == 0 || strcmp(suffix, ".blob") == 0);
+  return suffix != NULL && (strcmp(suffix, ".sst") == 0 || strcmp(suffix, ".blob") == 0 ||
+                            strcmp(suffix, ".seg") == 0);
 }
 
 static void DelayRead(int fd) {
@@ -69,6 +70,12 @@ ssize_t pwrite(int fd, const void* buffer, size_t count, off_t offset) {
   return syscall(SYS_pwrite64, fd, buffer, count, offset);
 }
 
+ssize_t pwritev(int fd, const struct iovec* buffers, int count, off_t offset) {
+  while (IsSet("hold-writes") && IsTable(fd)) usleep(10000);
+  return syscall(SYS_pwritev, fd, buffers, count, offset, 0);
+}
+
+ssize_t pwritev64(int, const struct iovec*, int, off64_t) __attribute__((alias("pwritev")));
 ssize_t pread64(int, void*, size_t, off64_t) __attribute__((alias("pread")));
 ssize_t pwrite64(int, const void*, size_t, off64_t) __attribute__((alias("pwrite")));
 ssize_t preadv64v2(int, const struct iovec*, int, off64_t, int) __attribute__((alias("preadv2")));
