@@ -362,9 +362,10 @@ NodeId NodeWithout(const placement::Shard& shard) {
 
 Task<Status> CommitAndNoteTime(Node* node, Transactions* transactions, clock::HybridTime* at) {
   COT_CO_ASSIGN(const auto writer, BeginInBank(node, transactions, txn::Isolation::kReadCommitted));
-  *at = writer->at();
   COT_CO_TRY(writer->Put("q1", "logged"));
-  co_return co_await writer->Commit();
+  COT_CO_TRY(co_await writer->Commit());
+  *at = writer->at();
+  co_return Ok();
 }
 
 // A node that restarts alone neither applies the end of its log nor hears another's clock.
