@@ -81,7 +81,7 @@ COT_FUZZER(net_http2_fuzz)(const std::uint8_t* bytes, std::size_t size) {
       open =
           structured ? connection.OnInput(NextFrame(source)) : connection.OnInput(source.Some(64));
       if (source.rest.size() % 3 == 0) world.executor().RunFor(std::chrono::milliseconds(300));
-      runtime::SendQueue out;
+      coterie::runtime::SendQueue out;
       connection.Produce(out);
       connection.OnWritten();
       if (connection.running() > limits.streams_max) std::abort();
