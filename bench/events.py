@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """Appends to keyspaces of events, to one stream and to many, beside appends to a stream of records; and what durable subscriptions cost.
 
-usage: bench/events.py [--clients N] [--seconds S] [--subscriptions N] [--load PATTERN] [--binary PATH] [--baseline PATH]
+usage: bench/events.py [--clients N] [--seconds S | --requests N] [--subscriptions N] [--load PATTERN] [--binary PATH] [--baseline PATH]
 
 Three nodes on this machine, plain HTTP, 100 bytes a time, every append durable on two nodes before it is answered. Subscriptions are made by KurrentDB's
 client, if Python finds that (`build/release/kurrent_clients/python/lib`, which `make test` fetches). Nothing here passes or fails.
@@ -13,7 +13,7 @@ import subprocess
 import sys
 import threading
 import time
-from itertools import count
+from itertools import count, islice
 
 from compare import Coterie, add_selection, arguments, contenders, in_turns, resident_mib
 from queues import Client
@@ -37,8 +37,9 @@ def measure_one(system, options, name, port, path, bodies):
     def work(number):
         client, made = Client(system.endpoints[number % 3].replace(":2379", f":{port}"), ""), bodies(number)
         client.path = path
-        while time.monotonic() < began + options.seconds:
-            sent, records = next(made)
+        for sent, records in islice(made, options.requests):
+            if options.requests is None and time.monotonic() >= began + options.seconds:
+                break
             client.ask("", sent)
             done.append(records)
 
@@ -104,6 +105,7 @@ def main():
     parser = arguments()
     parser.set_defaults(rounds=1)
     parser.add_argument("--seconds", type=int, default=8)
+    parser.add_argument("--requests", type=int, help="of each client, instead of --seconds, so that a baseline stores as much")
     parser.add_argument("--clients", type=int, default=24)
     parser.add_argument("--subscriptions", type=int, default=10_000)
     add_selection(parser)
