@@ -190,7 +190,8 @@ bool IsMostlyUnmerged(rocksdb::DB& db) {
 class Events final : public rocksdb::EventListener {
  public:
   void OnFlushCompleted(rocksdb::DB* db, const rocksdb::FlushJobInfo& flush) override {
-    if (IsMostlyUnmerged(*db)) *compact_next_flush = true;
+    // The first level stays large until the merge ends, which is no reason for a second one.
+    if (IsMostlyUnmerged(*db) && !merge_requested_.exchange(true)) *compact_next_flush = true;
     ++flushes_;
     rocksdb::SequenceNumber before = flushed_;
     while (before < flush.largest_seqno &&
@@ -204,6 +205,7 @@ class Events final : public rocksdb::EventListener {
   }
   void OnCompactionCompleted(rocksdb::DB*, const rocksdb::CompactionJobInfo&) override {
     ++compactions_;
+    merge_requested_ = false;
   }
   void OnBackgroundError(rocksdb::BackgroundErrorReason, rocksdb::Status* error) override {
     error_ = std::make_shared<const rocksdb::Status>(*error);
@@ -223,6 +225,7 @@ class Events final : public rocksdb::EventListener {
   std::atomic<rocksdb::SequenceNumber> flushed_ = 0;
   std::atomic<std::uint64_t> flushes_ = 0;
   std::atomic<std::uint64_t> compactions_ = 0;
+  std::atomic<bool> merge_requested_ = false;
   std::atomic<std::shared_ptr<const rocksdb::Status>> error_;
 };
 
