@@ -92,8 +92,14 @@ Result<std::int64_t> Store::ReadBatches(const PartitionRecord& partition, std::i
       engine_->IterateHeads(SlotKey(layout::kBatches, partition.slot(), partition.first()),
                             SlotKey(layout::kBatches, partition.slot(), end));
   const std::string key = SlotKey(layout::kBatches, partition.slot(), from);
-  at->SeekForPrev(key);
-  if (!at->Valid()) at->Seek(key);
+  // A consumer usually continues at the start of a batch, and a backward seek costs much more. A
+  // queue asks for the one batch around a record.
+  const bool continues = bytes_max > 0;
+  if (continues) at->Seek(key);
+  if (!continues || !at->Valid() || at->key() != key) {
+    at->SeekForPrev(key);
+    if (!at->Valid()) at->Seek(key);
+  }
   std::int64_t next = from;
   for (std::size_t bytes = 0; at->Valid(); at->Next()) {
     if (bytes > 0 && bytes + at->value().size() + at->rest_size() > bytes_max) break;
