@@ -6,6 +6,7 @@
 #include <span>
 #include <utility>
 
+#include "base/buffer_allocator.h"
 #include "base/coding.h"
 
 namespace coterie::storage::segments {
@@ -19,7 +20,8 @@ constexpr std::size_t kReadThreads = 2;
 constexpr std::size_t kGatheredBytesMax = 2u << 20;
 constexpr std::size_t kPlacesBetweenSweeps = 1024;
 constexpr Duration kReopenPause = 100ms;
-constexpr std::size_t kSequentialRunBytesMin = 128u << 10;
+/// Such a run is read in whole blocks, which lets the file bypass the page cache.
+constexpr std::size_t kLargeRunBytesMin = 256u << 10;
 
 /// Splits `extents` between all neighbors for which `joined` is false.
 std::vector<Extents> SplitExtents(Extents extents, bool (*joined)(const Extent&, const Extent&)) {
@@ -42,16 +44,20 @@ Status ReadFromFile(const runtime::FileOpener& opener, const std::string& path, 
   const auto runs =
       SplitExtents(extents, [](const Extent& a, const Extent& b) { return a.end() == b.offset; });
   if (runs.size() > 1) {
-    for (const Extents run : runs) file->WillRead(run.front().offset, BytesOfRun(run));
+    for (const Extents run : runs) {
+      if (BytesOfRun(run) < kLargeRunBytesMin) file->WillRead(run.front().offset, BytesOfRun(run));
+    }
   }
   for (const Extents run : runs) {
-    MutableBuffer memory(BytesOfRun(run));
-    COT_ASSIGN(const std::size_t size,
-               file->Read(run.front().offset, memory.spare().first(BytesOfRun(run))));
+    const std::size_t unit = BytesOfRun(run) < kLargeRunBytesMin ? 1 : kBlockAlignment;
+    const std::uint64_t begin = run.front().offset / unit * unit;
+    const std::size_t wanted = (run.back().end() - begin + unit - 1) / unit * unit;
+    MutableBuffer memory(wanted);
+    COT_ASSIGN(const std::size_t size, file->Read(begin, memory.spare().first(wanted)));
     memory.Commit(size);
     const Buffer bytes = memory.Freeze();
     for (const Extent& extent : run) {
-      const std::size_t at = extent.offset - run.front().offset;
+      const std::size_t at = extent.offset - begin;
       if (at + extent.size <= size && Crc32c(bytes.view().substr(at, extent.size)) == extent.crc) {
         out.emplace_back(bytes.Slice(at, extent.size));
       } else {
@@ -61,9 +67,6 @@ Status ReadFromFile(const runtime::FileOpener& opener, const std::string& path, 
       }
     }
   }
-  // The kernel does not see a sequential reader in a file that is opened for each read.
-  const std::size_t last = BytesOfRun(runs.back());
-  if (last >= kSequentialRunBytesMin) file->WillRead(extents.back().end(), last);
   return Ok();
 }
 
