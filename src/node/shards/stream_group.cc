@@ -16,6 +16,7 @@
 #include "model/streams/once.h"
 #include "model/streams/queue_depth.h"
 #include "node/ordered/forward.h"
+#include "node/shards/failed_read.h"
 #include "runtime/memory_budget.h"
 #include "storage/nonblocking_read.h"
 
@@ -186,10 +187,7 @@ runtime::Task<Status> StreamGroup::ForgetOldName(streams::Partition partition, s
   const std::uint64_t now_ms = clock::MiddleMs(world_.WallNow());
   const std::uint64_t before_ms = now_ms - std::min(now_ms, streams::kOnceWithinMs);
   const Result<bool> is_old = store_.IsSilent(partition, name, before_ms);
-  if (!is_old) {
-    group_->replica().OnDamage(is_old.error());
-    co_return std::unexpected(is_old.error());
-  }
+  if (!is_old) co_return OnFailedRead(group_->replica(), is_old.error());
   if (*is_old) {
     Request forget;
     *forget.mutable_partition() = std::move(partition);
@@ -231,7 +229,7 @@ runtime::Task<Result<Reply>> StreamGroup::Fetch(streams::Partition partition, st
   const auto look = [&] {
     batches->Clear();
     Result<Reply> found = store_.ReadFrom(partition, fetch, *batches);
-    if (!found) group_->replica().OnDamage(found.error());
+    if (!found) found = OnFailedRead(group_->replica(), found.error());
     return found;
   };
   COT_CO_ASSIGN(Reply reply, co_await storage::ReadWithoutBlocking(look));
@@ -249,7 +247,7 @@ Result<Reply> StreamGroup::Look(const Request& request) {
                                                       request, clock::MiddleMs(world_.WallNow()))
                             : store_.Read(request);
   if (!reply && reply.error().code != ErrorCode::kUnimplemented) {
-    group_->replica().OnDamage(reply.error());
+    reply = OnFailedRead(group_->replica(), reply.error());
   }
   return reply;
 }

@@ -10,6 +10,7 @@
 #include "model/streams/in_order.h"
 #include "model/streams/layout.h"
 #include "model/streams/records.h"
+#include "node/shards/failed_read.h"
 #include "node/shards/stream_consumers.h"
 #include "node/shards/stream_group.h"
 #include "storage/nonblocking_read.h"
@@ -101,10 +102,7 @@ runtime::Task<Status> StreamGroup::Learn(std::shared_ptr<Ordered> queue, Request
       page.add_given()->set_offset(offsets[i]);
     const Result<int> filled =
         co_await storage::ReadWithoutBlocking([&] { return store_.FillRecords(partition, page); });
-    if (!filled) {
-      group_->replica().OnDamage(filled.error());
-      co_return std::unexpected(filled.error());
-    }
+    if (!filled) co_return OnFailedRead(group_->replica(), filled.error());
     const streams::GivenRecords& given = GivenOf(partition, name);
     for (int i = 0; i < *filled; ++i) {
       const std::int64_t offset = page.given(i).offset();
@@ -208,10 +206,7 @@ runtime::Task<Result<Reply>> StreamGroup::HandOut(std::shared_ptr<Ordered> queue
   if (reply.given().empty()) co_return reply;
   const Result<int> filled =
       co_await storage::ReadWithoutBlocking([&] { return store_.FillRecords(partition, reply); });
-  if (!filled) {
-    group_->replica().OnDamage(filled.error());
-    co_return std::unexpected(filled.error());
-  }
+  if (!filled) co_return OnFailedRead(group_->replica(), filled.error());
   // What is too much for one answer keeps its place.
   while (reply.given_size() > *filled) {
     queue->records.PutBack(reply.given(reply.given_size() - 1).offset());

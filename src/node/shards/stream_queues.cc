@@ -10,6 +10,7 @@
 #include "model/streams/due.h"
 #include "model/streams/layout.h"
 #include "model/streams/records.h"
+#include "node/shards/failed_read.h"
 #include "node/shards/stream_consumers.h"
 #include "node/shards/stream_group.h"
 #include "storage/nonblocking_read.h"
@@ -119,10 +120,7 @@ runtime::Task<Result<Reply>> StreamGroup::Give(Request request, Term term, Insta
   taking.reset();
   const Result<int> filled =
       co_await storage::ReadWithoutBlocking([&] { return store_.FillRecords(partition, reply); });
-  if (!filled) {
-    group_->replica().OnDamage(filled.error());
-    co_return std::unexpected(filled.error());
-  }
+  if (!filled) co_return OnFailedRead(group_->replica(), filled.error());
   // Offsets without a record are nobody's to settle. Some records are for later; and those that are
   // too much for one answer, for the next.
   Reply given;
