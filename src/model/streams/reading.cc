@@ -7,6 +7,7 @@
 #include "model/streams/records.h"
 #include "model/streams/store.h"
 #include "storage/nonblocking_read.h"
+#include "storage/read_ahead.h"
 
 namespace coterie::streams {
 
@@ -49,6 +50,22 @@ Reply FirstIn(std::string_view batch, const BatchHead& head, std::int64_t time_m
   }
   reply.set_offset(-1);
   return reply;
+}
+
+/// A consumer that gets so much at once is working through a backlog.
+constexpr std::size_t kBacklogReadBytesMin = 64u << 10;
+
+/// Has the batches that a read from `next` will return fetched while this response is sent. `at` is
+/// at the first of them, or just before it.
+void ReadBatchesAhead(storage::Iterator& at, std::int64_t next, std::size_t bytes_max) {
+  storage::StartReadAhead([&] {
+    if (layout::PlaceOf(at.key()) < next) at.Next();
+    for (std::size_t bytes = 0; at.Valid() && at.rest_size() > 0; at.Next()) {
+      const std::size_t size = at.value().size() + at.rest_size();
+      if ((bytes > 0 && bytes + size > bytes_max) || !at.ReadRest()) return;
+      bytes += size;
+    }
+  });
 }
 
 }  // namespace
@@ -101,7 +118,8 @@ Result<std::int64_t> Store::ReadBatches(const PartitionRecord& partition, std::i
     if (!at->Valid()) at->Seek(key);
   }
   std::int64_t next = from;
-  for (std::size_t bytes = 0; at->Valid(); at->Next()) {
+  std::size_t bytes = 0;
+  for (; at->Valid(); at->Next()) {
     if (bytes > 0 && bytes + at->value().size() + at->rest_size() > bytes_max) break;
     COT_ASSIGN(const BatchHead head, HeadAt(*at));
     if (head.next() <= from) continue;
@@ -118,6 +136,8 @@ Result<std::int64_t> Store::ReadBatches(const PartitionRecord& partition, std::i
   }
   if (storage::CacheMissed()) return storage::CacheMiss();
   COT_TRY(at->status());
+  if (continues && bytes >= kBacklogReadBytesMin && at->Valid())
+    ReadBatchesAhead(*at, next, bytes_max);
   return next;
 }
 

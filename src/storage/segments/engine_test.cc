@@ -138,6 +138,35 @@ TEST_F(SegmentFiles, WriteAndReadEachByteOnce) {
   EXPECT_EQ(Count(Metric::kSegmentRead), 96 * kRestBytes);
 }
 
+// Claim: read-ahead is bounded, survives other reads, and gives way once it is used or abandoned.
+TEST_F(SegmentFiles, ReadAheadWithinABound) {
+  constexpr int kFitting = kPendingBytes / 4 / kValueBytes;
+  Put(0, 96);
+  Flush();
+  const auto read_ahead = [&](int from) {
+    int accepted = 0;
+    const auto start = [&] {
+      const auto at = engine->IterateHeads(KeyOf(from), {}, nullptr);
+      StartReadAhead([&] {
+        for (at->SeekToFirst(); at->Valid() && at->ReadRest(); at->Next()) ++accepted;
+      });
+      EXPECT_FALSE(CacheMissed());
+      return Ok();
+    };
+    EXPECT_TRUE(OnNode([&] { return ReadWithoutBlocking(start); }));
+    sim.RunFor(100ms);
+    return accepted;
+  };
+  EXPECT_EQ(read_ahead(0), kFitting);
+  EXPECT_EQ(read_ahead(16), 0);
+  for (int n = 64; n < 96; ++n) EXPECT_TRUE(Has(n));
+  for (int n = 0; n < kFitting; ++n) EXPECT_TRUE(Has(n));
+  EXPECT_EQ(Count(Metric::kSegmentRead), (32 + kFitting) * kRestBytes);
+  EXPECT_EQ(read_ahead(16), kFitting);
+  sim.RunFor(2s);
+  EXPECT_EQ(read_ahead(32), kFitting);
+}
+
 // Claim: a mostly live file stays, a mostly dead one is rewritten, and a dead one goes with its
 // last view.
 TEST_F(SegmentFiles, AreReclaimed) {

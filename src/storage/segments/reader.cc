@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <optional>
 #include <span>
 #include <utility>
 
@@ -20,6 +21,9 @@ constexpr std::size_t kReadThreads = 2;
 constexpr std::size_t kGatheredBytesMax = 2u << 20;
 constexpr std::size_t kPlacesBetweenSweeps = 1024;
 constexpr Duration kReopenPause = 100ms;
+/// For so long, what was read ahead is safe from eviction. Many readers would otherwise evict each
+/// other's bytes, and read everything twice.
+constexpr Duration kReadAheadLease = 1s;
 /// Such a run is read in whole blocks, which lets the file bypass the page cache.
 constexpr std::size_t kLargeRunBytesMin = 256u << 10;
 
@@ -97,7 +101,8 @@ struct Reader::Fetch final : DiskRead {
 
   const ReadAttempts* const request;  // only compared
   std::vector<Extent> extents;
-  Loaded results;  // empty until they are read
+  Loaded results;                    // empty until they are read
+  std::optional<Instant> lease_end;  // set while it is in ahead_
 };
 
 Reader::Reader(runtime::World& world, std::string dir, std::size_t cache_bytes)
@@ -110,9 +115,14 @@ Result<Buffer> Reader::Read(const Extent& extent) {
   if (extent.size == 0) return Buffer();
   const auto found = places_.find(extent);
   FetchPtr fetch = found == places_.end() ? nullptr : found->second.fetch.lock();
+  if (ReadAheadCall* const call = ReadAheadCall::Current()) {
+    if (fetch == nullptr && !ReadAhead(*call, extent)) return CacheMiss();
+    return Buffer();
+  }
   std::size_t index = 0;
   if (fetch != nullptr && !fetch->results.empty()) {
     index = found->second.index;
+    if (fetch->lease_end && index + 1 == fetch->extents.size()) EndReadAhead(fetch);
   } else if (ReadAttempts* const attempts = ReadAttempts::Current()) {
     if (fetch == nullptr && attempts->may_fetch()) fetch = Enqueue(*attempts, extent);
     attempts->Miss((extent.file << 32) ^ extent.offset, std::move(fetch));
@@ -154,6 +164,31 @@ Reader::FetchPtr Reader::Enqueue(const ReadAttempts& attempts, const Extent& ext
   return gathering_;
 }
 
+bool Reader::ReadAhead(ReadAheadCall& call, const Extent& extent) {
+  while (ahead_bytes_ + extent.size > cache_bytes_) {
+    if (ahead_.empty() || !ahead_.front()->done() || ahead_.front()->lease_end > world_.Now())
+      return false;
+    EndReadAhead(ahead_.front());
+  }
+  if (call.fetch == nullptr) {
+    const auto fetch = std::make_shared<Fetch>(world_.executor(), nullptr);
+    fetch->lease_end = world_.Now() + kReadAheadLease;
+    ahead_.push_back(fetch);
+    call.fetch = fetch;
+    scope_.Spawn(Run(fetch));
+  }
+  Add(std::static_pointer_cast<Fetch>(call.fetch), extent);
+  ahead_bytes_ += extent.size;
+  return true;
+}
+
+void Reader::EndReadAhead(FetchPtr fetch) {
+  fetch->lease_end.reset();
+  ahead_bytes_ -= fetch->size();
+  std::erase(ahead_, fetch);
+  Cache(std::move(fetch));
+}
+
 runtime::Task<void> Reader::Run(FetchPtr fetch) {
   const DiskRead::Completion completion{*fetch};
   co_await runtime::Yield(world_.executor());
@@ -181,6 +216,10 @@ runtime::Task<Loaded> Reader::Load(std::vector<Extent> extents) {
 
 void Reader::OnLoaded(FetchPtr fetch) {
   world_.metrics().counter(Metric::kSegmentRead).Add(fetch->size());
+  if (!fetch->lease_end) Cache(std::move(fetch));
+}
+
+void Reader::Cache(FetchPtr fetch) {
   cached_bytes_ += fetch->size();
   cached_.push_back(std::move(fetch));
   for (; cached_bytes_ > cache_bytes_; cached_.pop_front())
