@@ -62,7 +62,8 @@ void MakeKeyspaces(Cluster& cluster) {
 
 /// They tell of reactors, conditions, quotas, TLS, sites, views and services outside, of sagas that
 /// have ended, and of consumers, queues, backups, SQL, wide columns, files and proxies; of
-/// refusals and long polls; and of RocksDB and scrubbing, which this simulation does not use.
+/// refusals and long polls; and of RocksDB, scrubbing, segment files and the buffer pool, which
+/// this simulation does not use.
 constexpr Metric kOfWhatMayNotBe[] = {Metric::kReactorMoves,
                                       Metric::kCondition,
                                       Metric::kTlsRefused,
@@ -119,6 +120,13 @@ constexpr Metric kOfWhatMayNotBe[] = {Metric::kReactorMoves,
                                       Metric::kEngineWritten,
                                       Metric::kScrubBytes,
                                       Metric::kScrubPasses,
+                                      Metric::kBufferPoolBytes,
+                                      Metric::kBufferPoolAllocations,
+                                      Metric::kSegmentBytes,
+                                      Metric::kSegmentFiles,
+                                      Metric::kSegmentWritten,
+                                      Metric::kSegmentRead,
+                                      Metric::kSegmentRewritten,
                                       Metric::kReplicaComparisons,
                                       Metric::kRecentRebuilds,
                                       Metric::kSqlSignals};
