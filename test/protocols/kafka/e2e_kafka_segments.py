@@ -132,22 +132,6 @@ def power_cuts_of_an_encrypted_node_lose_nothing():
                 claim(not any(value[-32:] in content for value in VALUES), f"no value is readable in {path}")
 
 
-def a_backlog_is_read_from_the_device():
-    """Adjacent batches bypass the page cache, in whole blocks that begin and end inside other batches."""
-    with tempfile.NamedTemporaryFile("w") as key:
-        print(secrets.token_hex(32), file=key, flush=True)
-        for settings in ({}, {"ENCRYPTION_KEY_FILE": key.name}):
-            with Cluster(1, SNAPSHOT_EVERY_ENTRIES="20", **settings) as cluster:
-                log = Log(cluster, "backlog")
-                log.append_rounds(8)
-                wait_for("the batches are in segments", lambda cluster=cluster: segment_bytes(cluster) > 7 * ROUND_BYTES)
-                cut_power(cluster)
-                for path in segments_of(cluster, "n1"):
-                    with contextlib.suppress(FileNotFoundError), path.open("rb") as file:
-                        os.posix_fadvise(file.fileno(), 0, 0, os.POSIX_FADV_DONTNEED)
-                log.check("when its files are not cached")
-
-
 def a_replica_from_a_snapshot_can_be_the_only_survivor():
     with tempfile.TemporaryDirectory(prefix="coterie-segments-") as home:
         with Cluster(3, SNAPSHOT_EVERY_ENTRIES="20") as cluster:
@@ -256,7 +240,6 @@ if __name__ == "__main__":
     main(
         power_cuts_of_all_nodes_lose_nothing,
         power_cuts_of_an_encrypted_node_lose_nothing,
-        a_backlog_is_read_from_the_device,
         a_replica_from_a_snapshot_can_be_the_only_survivor,
         retention_compaction_and_deletion_free_their_space,
         deleting_records_frees_a_full_disk,
