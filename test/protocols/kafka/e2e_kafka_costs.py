@@ -125,8 +125,8 @@ def a_byte_is_written_twice_and_read_once():
             claim(all(each["written"] > 1.9 and each["copied"] > 0 for each in produced), "the counters see each node's work")
             fetched = check_costs(demo, client.fetch, FETCH_LIMITS)
             claim(any(each["read"] > 0 for each in fetched), "the fetches read files")
-            for series in ("segment_bytes", "segment_files", "segment_read_bytes_total", "buffer_pool_bytes",
-                           "buffer_pool_allocations_total"):
+            for series in ("segment_bytes", "segment_files", "segment_read_bytes_total", 'buffer_pool_bytes{state="used"}',
+                           'buffer_pool_allocations_total{result="hit"}'):
                 claim(any(metric(demo, name, series) > 0 for name in demo.nodes), f"{series} shows the work")
 
 
