@@ -59,6 +59,7 @@ class IdRows {
   };
   static Key KeyOf(std::uint64_t slot, std::string_view id) {
     const bool has_head = id.size() >= sizeof(std::uint64_t);
+    // NOLINTNEXTLINE(bugprone-suspicious-stringview-data-usage): has_head checks the size.
     return {slot, has_head ? std::byteswap(LoadFixed64(id.data())) : 0, id};
   }
 
