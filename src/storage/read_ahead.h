@@ -18,7 +18,7 @@ struct ReadAheadCall {
 
 /// Has what `touch` reads fetched in the background, for a later request. Its misses do not count
 /// for the running attempt. Inside, Iterator::ReadRest need not return the bytes, and fails once
-/// the engine has no room for more.
+/// the read-ahead limit is reached.
 template <class Touch>
 void StartReadAhead(Touch touch) {
   ReadAheadCall call;

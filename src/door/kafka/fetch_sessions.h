@@ -68,7 +68,7 @@ class FetchSessions {
   void Close(CachedSession& session);
   std::size_t size() const { return sessions_.size(); }
 
-  /// Memory of the same share, for a consumer without a session. False: there is no room.
+  /// Memory of the same share, for a consumer without a session. False: the share is used up.
   bool TryReserve(std::size_t bytes);
   void Release(std::size_t bytes);
 

@@ -124,9 +124,9 @@ runtime::Task<Result<IndexBlock>> Collector::BlockFrom(std::uint64_t file,
 runtime::Task<Result<bool>> Collector::HasSpaceToRewrite(std::uint64_t file) const {
   COT_CO_ASSIGN(const runtime::DiskSpace space, co_await world_.disk().Space(engine_.dir_));
   const std::uint64_t size = engine_.segments_->at(file)->size;
-  const std::uint64_t room = space.free / 2;
+  const std::uint64_t rewrite_max = space.free / 2;
   std::uint64_t live = 0;
-  for (std::uint64_t offset = 0; live <= room && live + size > room + offset;) {
+  for (std::uint64_t offset = 0; live <= rewrite_max && live + size > rewrite_max + offset;) {
     COT_CO_ASSIGN(const IndexBlock block, co_await BlockFrom(file, offset));
     for (const IndexEntry& entry : block) {
       const auto find = [&] { return FindLive(entry); };
@@ -136,7 +136,7 @@ runtime::Task<Result<bool>> Collector::HasSpaceToRewrite(std::uint64_t file) con
     offset = block.back().extent.end();
     co_await runtime::Sleep(world_.executor(), 1ms);
   }
-  co_return live <= room;
+  co_return live <= rewrite_max;
 }
 
 Result<Collector::LiveValues> Collector::ReadLive(const IndexBlock& block) const {

@@ -44,7 +44,7 @@ class Reader {
   runtime::Task<void> Run(FetchPtr fetch);
   void OnLoaded(FetchPtr fetch);
   void Cache(FetchPtr fetch);
-  /// Returns false if there is no room.
+  /// Returns false at the read-ahead limit.
   bool ReadAhead(ReadAheadCall& call, const Extent& extent);
   void EndReadAhead(FetchPtr fetch);
 
