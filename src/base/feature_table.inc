@@ -151,6 +151,8 @@ COT_FEATURE(kOidcProviders, 12)  // several OpenID Connect providers and clients
 COT_FEATURE(kRebuilds, 12)  // Raft replicas are compared, and damaged stores are rebuilt
 COT_FEATURE(kRedisFlushall, 12)  // the setting redis_flushall
 COT_FEATURE(kRedisEntryHashes, 12)  // XADD IDMPAUTO stores the hash that Redis computes
+COT_FEATURE(kRedisResidentRecords, 12)  // checkpoints without versions, and clearing a store
+COT_FEATURE(kRedisPacking, 12)  // packed collections, and effects that splice a record
 COT_FEATURE(kSqlPartitionActions, 12)  // referential actions are disabled for each partition
 COT_FEATURE(kSqlNames, 12)  // definitions have `exact_names`, and objects `follows_path`
 COT_FEATURE(kSqlExactGrants, 12)  // a grant implies no more than it does in PostgreSQL
