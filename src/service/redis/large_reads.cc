@@ -1,4 +1,6 @@
 // Reads of whole large collections: at one revision, and in turns that leave room for others.
+#include "service/redis/large_reads.h"
+
 #include <utility>
 
 #include "base/knob.h"
@@ -21,15 +23,13 @@ struct Whole {
   bool names = false, values = false;  ///< of sorted sets: members, scores
 };
 
-std::optional<Whole> WholeOf(const Job& job) {
-  if (job.exec || job.commands.size() != 1) return std::nullopt;
-  const OwnedWords& words = job.commands.front().words;
+template <class Arguments>
+std::optional<Whole> WholeOf(CommandId id, const Arguments& words) {
   const bool all = words.size() >= 4 && words[2] == "0" && words[3] == "-1";
-  switch (job.commands.front().command->id) {
+  switch (id) {
     case CommandId::kHgetall:
     case CommandId::kHkeys:
     case CommandId::kHvals: {
-      const CommandId id = job.commands.front().command->id;
       if (words.size() != 2) return std::nullopt;
       return Whole{ObjectType::kHash, id != CommandId::kHvals, id != CommandId::kHkeys};
     }
@@ -45,6 +45,16 @@ std::optional<Whole> WholeOf(const Job& job) {
     default:
       return std::nullopt;
   }
+}
+
+std::optional<Whole> WholeOf(const Job& job) {
+  if (job.exec || job.commands.size() != 1) return std::nullopt;
+  return WholeOf(job.commands.front().command->id, job.commands.front().words);
+}
+
+bool IsReadInSteps(const View::Object& object, const Whole& whole) {
+  return object.type == whole.type && !object.long_values && !object.long_names &&
+         object.count >= static_cast<std::int64_t>(kLarge.value());
 }
 
 void ReplyHead(Reply& reply, const Whole& whole, std::size_t count) {
@@ -66,14 +76,17 @@ Identity AccessCollection(const kv::Store& store, View::Surroundings surrounding
 
 }  // namespace
 
+bool ReadsLargeCollection(Objects& objects, const Command& command, Words words) {
+  const auto whole = WholeOf(command.id, words);
+  return whole && IsReadInSteps(objects.Find(words[1]), *whole);
+}
+
 bool RaftJobs::ReadsMuch(const Job& job) {
   const auto whole = WholeOf(job);
   node::KvKeyspace* const keyspace = whole ? keyspace_() : nullptr;
   if (keyspace == nullptr) return false;
   Objects objects(keyspace->store(), surroundings());
-  const View::Object object = objects.Glance(job.commands.front().words[1]);
-  return object.type == whole->type && !object.long_values && !object.long_names &&
-         object.count >= static_cast<std::int64_t>(kLarge.value());
+  return IsReadInSteps(objects.Glance(job.commands.front().words[1]), *whole);
 }
 
 Task<std::optional<std::string>> RaftJobs::ReadInSteps(const Job* job) {

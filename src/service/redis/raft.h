@@ -237,6 +237,7 @@ class RaftJobs {
 
  private:
   friend class Cache;
+  friend class PipelineReads;
   using Group = std::vector<std::shared_ptr<Waiting>>;
   struct Queue {
     Group waiting;
