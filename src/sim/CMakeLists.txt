@@ -18,6 +18,8 @@ coterie_test(sim_cluster_test
           quorum_writes_test.cc quorum_writes_scenario.cc read_levels_test.cc read_levels_scenario.cc
   DEPS coterie_sim_etcd coterie_runtime_sim_traps)
 coterie_test(sim_redis_model_test SOURCES redis_model_test.cc DEPS coterie_sim_etcd coterie_runtime_sim_traps LONG "RedisModelSimLong.*")
+coterie_test(sim_redis_batches_test ALONE SOURCES redis_batches_test.cc redis_history.cc DEPS coterie_sim_etcd coterie_runtime_sim_traps
+  LONG "RedisBatchesSimLong.*")
 coterie_test(sim_ranges_test SOURCES ranges_test.cc DEPS coterie_sim_etcd coterie_runtime_sim_traps)
 # In a shared binary, the unoptimized copies of templates in other tests would make it several times slower.
 coterie_library(coterie_sim_scale_testing SOURCES scale_cluster.cc scale_scenario.cc scale_workload.cc DEPS coterie_sim coterie_server)

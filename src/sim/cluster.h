@@ -100,6 +100,11 @@ class Cluster {
   /// "" once all members are up and have caught up, and nothing moves or waits for a vote.
   virtual std::string Unsettled() { return ""; }
 
+  /// A machine that believes that it leads the keyspace's first shard.
+  virtual std::optional<std::uint32_t> LeaderOf(std::string_view /*keyspace*/) const {
+    return std::nullopt;
+  }
+
   // Of a keyspace with a primary.
   /// The machine that leads it, by the newest map.
   virtual std::optional<std::uint32_t> PrimaryOf(std::string_view /*keyspace*/) const {

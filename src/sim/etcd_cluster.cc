@@ -198,6 +198,14 @@ class EtcdCluster final : public Cluster {
     co_return std::move(**answer);
   }
 
+  std::optional<std::uint32_t> LeaderOf(std::string_view keyspace) const override {
+    for (std::uint32_t i = 0; i < machines_.size(); ++i) {
+      const node::RaftReplica* const replica = ReplicaOf(machines_[i], keyspace);
+      if (replica != nullptr && replica->status().leading) return i;
+    }
+    return std::nullopt;
+  }
+
   std::optional<std::uint32_t> PrimaryOf(std::string_view keyspace) const override {
     const placement::ClusterMapPtr map = NewestMap();
     const placement::Keyspace* const found = map->Find(keyspace);

@@ -13,8 +13,16 @@ RedisClient::RedisClient(runtime::World& world, runtime::Address endpoint, std::
 RedisClient::~RedisClient() = default;
 
 Task<Result<RedisReply>> RedisClient::Command(std::vector<std::string> words, Duration timeout) {
-  auto answer = co_await runtime::WithDeadline(world_.executor(), Talk(std::move(words), timeout),
-                                               world_.Now() + timeout);
+  std::vector<verify::RedisCommand> commands;
+  commands.push_back(std::move(words));
+  COT_CO_ASSIGN(auto replies, co_await Pipeline(std::move(commands), timeout));
+  co_return std::move(replies.front());
+}
+
+Task<Result<std::vector<RedisReply>>> RedisClient::Pipeline(
+    std::vector<verify::RedisCommand> commands, Duration timeout) {
+  auto answer = co_await runtime::WithDeadline(
+      world_.executor(), Talk(std::move(commands), timeout), world_.Now() + timeout);
   if (!answer) {
     connection_.reset();
     co_return FailUnknown(ErrorCode::kTimedOut, "no reply");
@@ -23,7 +31,8 @@ Task<Result<RedisReply>> RedisClient::Command(std::vector<std::string> words, Du
   co_return std::move(*answer);
 }
 
-Task<Result<RedisReply>> RedisClient::Talk(std::vector<std::string> words, Duration timeout) {
+Task<Result<std::vector<RedisReply>>> RedisClient::Talk(std::vector<verify::RedisCommand> commands,
+                                                        Duration timeout) {
   if (connection_ == nullptr) {
     COT_CO_ASSIGN(auto stream, co_await world_.network().Connect(endpoint_, timeout));
     connection_ = std::make_unique<verify::RedisClient>(world_, std::move(stream));
@@ -36,7 +45,7 @@ Task<Result<RedisReply>> RedisClient::Talk(std::vector<std::string> words, Durat
       co_return Fail(ErrorCode::kConnectFailed, selected->text);
     }
   }
-  co_return co_await Ask(std::move(words));
+  co_return co_await connection_->Exchange(std::move(commands));
 }
 
 Task<Result<RedisReply>> RedisClient::Ask(std::vector<std::string> words) {

@@ -15,7 +15,7 @@ namespace coterie::sim {
 using verify::RedisReply;
 
 /// A Redis client of one endpoint, for simulation: connects when first used, and again after a
-/// connection was lost; one command at a time.
+/// connection was lost; one call at a time.
 class RedisClient {
  public:
   RedisClient(runtime::World& world, runtime::Address endpoint, std::uint32_t database);
@@ -24,9 +24,13 @@ class RedisClient {
   /// Runs one command. A reply of kind kError is an answer. Errors: kConnectFailed (not applied);
   /// kTimedOut, kConnectionClosed, kMalformed (unknown). Ends within about `timeout`.
   runtime::Task<Result<RedisReply>> Command(std::vector<std::string> words, Duration timeout);
+  /// The same for commands that are sent together.
+  runtime::Task<Result<std::vector<RedisReply>>> Pipeline(
+      std::vector<verify::RedisCommand> commands, Duration timeout);
 
  private:
-  runtime::Task<Result<RedisReply>> Talk(std::vector<std::string> words, Duration timeout);
+  runtime::Task<Result<std::vector<RedisReply>>> Talk(std::vector<verify::RedisCommand> commands,
+                                                      Duration timeout);
   runtime::Task<Result<RedisReply>> Ask(std::vector<std::string> words);
 
   runtime::World& world_;
