@@ -1,14 +1,16 @@
 #!/usr/bin/env python3
 """Keyspaces and Redis side by side: the same machine, disk, generator and sizes, in turns.
 
-usage: bench/compare_redis.py [--only raft|raft-more|leaderless|primary] [--load PATTERN] [--rounds N] [--requests N]
-       [--keys K] [--members M] [--memory BYTES] [--binary PATH] [--baseline PATH] [--json FILE]
+usage: bench/compare_redis.py [--only raft|raft-more|raft-disk|leaderless|primary] [--load PATTERN] [--rounds N] [--requests N]
+       [--keys K] [--members M] [--memory BYTES] [--idle-seconds S] [--binary PATH] [--baseline PATH] [--json FILE]
 
 Redis has one primary and two replicas with `appendfsync everysec`, and acknowledges a write that one copy has in memory. Coterie has
 three nodes, and a keyspace for each part:
 
   raft        The Redis model, which acknowledges from two disks: SET and GET, lists and streams in pipelines, and ranks.
   raft-more   The same keyspace: leader leases, scripts, and lists and streams without pipelines.
+  raft-disk   The same keyspace on nodes of 128 MiB, filled with four times as much. It runs only if named. A round fills it once, and
+              gives the median of three passes.
   leaderless  SET and GET with N=3, W=2, R=1 and interval durability.
   primary     SET and GET on primary keyspaces, and SET with WAIT.
 
@@ -25,6 +27,7 @@ import re
 import selectors
 import shutil
 import socket
+import statistics
 import subprocess
 import sys
 import time
@@ -67,6 +70,8 @@ WAITING_CLIENTS = 50
 KEYSPACES = {"raft": "--model redis", "async": "--replication primary --ack async", "semi-sync": "--replication primary --ack semi-sync",
              "leaderless": "--replication leaderless --replicas 3 --read 1 --write 2 --conflict crdt --durability interval"}
 START_SECONDS = 30
+DISK_MEMORY_MIB, DISK_VALUE_BYTES, DISK_PASSES = 128, 1024, 3
+DISK_KEYS = (4 * DISK_MEMORY_MIB << 20) // DISK_VALUE_BYTES
 
 
 def wait_until(condition, what):
@@ -231,6 +236,20 @@ def fill_sorted_set(system, key, members):
         raise RuntimeError(f"{key} could not be filled: {done.stdout}{done.stderr}")
 
 
+def fill_strings(system):
+    """The values are random, so that they do not compress."""
+    with socket.create_connection((system.endpoint, 6379)) as client, client.makefile("rb") as replies:
+        def send(commands):
+            client.sendall(b"".join(commands))
+            if failed := {replies.readline() for _ in commands} - {b"+OK\r\n"}:
+                raise RuntimeError(f"the strings could not be written: {failed}")
+
+        send([b"SELECT %d\r\n" % system.databases["raft"]])
+        form = b"*3\r\n$3\r\nSET\r\n$16\r\nkey:%012d\r\n$%d\r\n%b\r\n"
+        for begin in range(0, DISK_KEYS, 512):
+            send([form % (key, DISK_VALUE_BYTES, random.randbytes(DISK_VALUE_BYTES)) for key in range(begin, begin + 512)])
+
+
 class Round:
     """The figures of one system in one round."""
 
@@ -279,8 +298,22 @@ class Round:
             settle(self.system, self.system.idle_seconds)
             self.results[name] = self.load("raft", ["zrank", key, f"m{RANDOM}"], 1, 1, members)
 
+    def beyond_memory(self, loads):
+        self.system.prepare("raft")
+        began = time.monotonic()
+        fill_strings(self.system)
+        print(f"  filled in {time.monotonic() - began:.1f} s", file=sys.stderr)
+        passes = {}
+        for name, words, depth, times in loads * DISK_PASSES:
+            if self.selects(name, "raft"):
+                keys = DISK_KEYS if words[0] in ("set", "get") else None
+                passes.setdefault(name, []).append(self.load("raft", words, depth, times, keys))
+        for name, each in passes.items():
+            self.results[f"Four times the memory: {name}"] = {figure: statistics.median(one[figure] for one in each) for figure in each[0]}
+
 
 def measure(system, options, _directory):
+    system.idle_seconds = options.idle_seconds or system.idle_seconds
     run = Round(system, options)
     main_loads = [one for one in RAFT if one[2] > 1 and one[1][0] != "eval"]
     if options.only in (None, "primary"):
@@ -296,6 +329,8 @@ def measure(system, options, _directory):
         run.strings("raft", "Raft keyspace: ")
         run.collections(main_loads)
         run.ranks(options.members)
+    if options.only == "raft-disk":
+        run.beyond_memory(LEADERLESS + main_loads)
     if options.only in (None, "raft-more"):
         system.prepare("raft")
         system.set_leases("yes")
@@ -311,10 +346,13 @@ def main():
     parser = arguments()
     parser.add_argument("--requests", type=int, default=500000)
     parser.add_argument("--members", type=int, default=1000000, help="of the large sorted set")
-    parser.add_argument("--only", choices=["raft", "raft-more", "leaderless", "primary"])
+    parser.add_argument("--only", choices=["raft", "raft-more", "raft-disk", "leaderless", "primary"])
     add_selection(parser)
     parser.add_argument("--memory", help="the setting `memory` of each node, in place of a demo's 512 MiB; Redis has no bound")
+    parser.add_argument("--idle-seconds", type=float, help="a shorter wait after each load, which may miss deferred work in its CPU time")
     options = parser.parse_args()
+    if options.only == "raft-disk":
+        options.memory = options.memory or f"{DISK_MEMORY_MIB}MiB"
     if options.memory:
         os.environ["COTERIE_MEMORY"] = options.memory
     rounds = in_turns(contenders([Redis], Coterie, options), measure, options)
