@@ -85,7 +85,7 @@ class Faults(threading.Thread):
 
     def fault(self, *words):
         if words[0] == "restart":
-            self.restarted.append((words[1], time.monotonic()))
+            self.restarted += [(name, time.monotonic()) for name in words[1].split(",")]
         done = self.demo.coterie("fault", *words)
         if done.code != 0 and words[0] not in ("heal", "partition", "cut", "delay"):
             raise RuntimeError(f"fault {' '.join(words)}: {done}")
@@ -101,8 +101,8 @@ class Faults(threading.Thread):
         victim = self.random.choice([name for name in names if name in self.disks] or names if kind == "full" else names)
         other = self.random.choice([name for name in names if name != victim])
         self.say(f"{kind} {victim}")
-        if kind == "kill":
-            self.fault("kill", victim)
+        if kind in ("kill", "power cut"):
+            self.fault(kind.replace(" ", "-"), victim)
             self.last(0, 3)
             self.fault("restart", victim)
         elif kind == "kill all":
@@ -114,6 +114,10 @@ class Faults(threading.Thread):
                 thread.start()
             for thread in threads:
                 thread.join()
+        elif kind == "power cut all":
+            self.fault("power-cut")
+            self.last(0, 0.5)
+            self.fault("restart", ",".join(names))
         elif kind == "pause":
             self.fault("pause", victim)
             self.last()

@@ -409,7 +409,8 @@ def main():
     parser.add_argument("--churn", action="store_true", help="in every third round a machine comes and goes")
     parser.add_argument("--leases", action="store_true", help="Raft keyspaces use leader leases in every second round")
     parser.add_argument("--only", type=lambda text: text.split(","), default=list(CLASSES))
-    parser.add_argument("--faults", type=lambda text: text.split(","), help="default: all; `isolate` from 300 seconds on")
+    parser.add_argument("--faults", type=lambda text: text.split(","),
+                        help="default: all but `power cut` and `power cut all`; `isolate` from 300 seconds on")
     parser.add_argument("--tell", action="store_true", help="say what is done to the cluster")
     options = parser.parse_args()
     options.faults = options.faults or [*KINDS, *(["isolate"] if options.seconds >= 300 else [])]

@@ -4,21 +4,19 @@ from files and copied in memory, and page faults."""
 
 import os
 import re
-import shutil
 import socket
 import statistics
-import subprocess
-import sys
 import tempfile
 import time
 from collections import Counter
 from pathlib import Path
 
-from demo_cluster import HERE, DemoCluster, claim, main, wait_for
+from demo_cluster import DemoCluster, claim, main, wait_for
 from operations.e2e_damage import metric
 from protocols.kafka.kafka_wire import Broker, batch
 from support.data_models import kafka_result
 from support.procedures import NEWEST_VERSION, active_versions
+from support.shim_counter import preloading, shim_count
 
 MIB = 1 << 20
 TOPIC, RECORDS = "costs", 900  # in a batch
@@ -31,17 +29,11 @@ PRODUCE_LIMITS = {"written": 2.1, "read": 0.1, "copied": 3, "page faults a MiB":
 FETCH_LIMITS = {"written": 0.1, "read": 1.1, "copied": 1, "page faults a MiB": 32}
 
 
-def counting_copies(directory):
-    library, compiler = directory / "copy_counter_shim.so", shutil.which("clang-19") or "cc"
-    subprocess.run([compiler, "-O1", "-fno-builtin", "-shared", "-fPIC", "-o", library, HERE / "support/copy_counter_shim.c"], check=True)
-    return {"LD_PRELOAD": str(library), "COPY_COUNTERS": str(directory)}
-
-
 def counts(demo, name):
     pid = demo.nodes[name]["pid"]
     io = dict(re.findall(r"(\w+): (\d+)", Path(f"/proc/{pid}/io").read_text()))
     faults = int(Path(f"/proc/{pid}/stat").read_text().rpartition(")")[2].split()[7])
-    copied = int.from_bytes(Path(demo.environment["COPY_COUNTERS"], str(pid)).read_bytes(), sys.byteorder)
+    copied = shim_count(demo, name)
     return Counter({"written": int(io["wchar"]), "read": int(io["rchar"]), "copied": copied, "page faults a MiB": faults * MIB})
 
 
@@ -114,7 +106,7 @@ def a_byte_is_written_twice_and_read_once():
         # Fault injection copies what each write replaces, and scrubbing reads files.
         settings = {"COTERIE_DEMO": "false", "COTERIE_SCRUB_INTERVAL": "0s", "COTERIE_MEMORY": "512MiB",
                     "COTERIE_WAL_SEGMENT_BYTES": WAL_SEGMENT_BYTES}
-        with DemoCluster(environment=settings | counting_copies(Path(directory)), stable_leaders=True) as demo:
+        with DemoCluster(environment=settings | preloading("copy_counter_shim", directory), stable_leaders=True) as demo:
             wait_for("the newest format is active", lambda: active_versions(demo) == {NEWEST_VERSION})
             broker = Broker(demo.nodes["n1"]["address"])
             wait_for("the topic is created", lambda: broker.create(TOPIC)["error_code"] in ("NONE", "TOPIC_ALREADY_EXISTS"))
