@@ -69,6 +69,13 @@ class StateMachine {
   /// Writes all that is kept in memory, so that checkpointed() equals applied(). An error means
   /// that the disk is broken.
   virtual Status Checkpoint() { return Ok(); }
+  /// Whether its checkpoints are large, so that the log should ask for few.
+  virtual bool checkpoints_rarely() const { return false; }
+  /// Has checkpoints written in the background, until checkpointed() reaches the present applied().
+  virtual void RequestCheckpoint() {}
+  /// Whether a checkpoint is being added to the engine off the reactor. Meanwhile the engine's
+  /// state is unknown, and Checkpoint must not be called.
+  virtual bool checkpoint_in_flight() const { return false; }
 };
 
 }  // namespace coterie::model

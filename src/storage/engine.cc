@@ -22,8 +22,12 @@ class BatchIngestion final : public Ingestion {
 
 Batch BatchOf(const SortedRecords& records) {
   Batch batch;
-  records.for_each([&batch](std::string_view key, std::string_view value) {
-    batch.Put(std::string(key), std::string(value));
+  records.for_each([&batch](std::string_view key, std::optional<std::string_view> value) {
+    if (value) {
+      batch.Put(std::string(key), std::string(*value));
+    } else {
+      batch.Delete(std::string(key));
+    }
   });
   return batch;
 }

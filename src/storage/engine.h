@@ -76,7 +76,8 @@ struct ValueRest {
 
 /// Records for Engine::Ingest.
 struct SortedRecords {
-  using Visitor = std::function<void(std::string_view key, std::string_view value)>;
+  /// A record without a value deletes its key.
+  using Visitor = std::function<void(std::string_view key, std::optional<std::string_view> value)>;
   /// Shows at least one record, in strictly ascending order of keys. It may be called several
   /// times, on another thread and after its Ingestion is gone, so it owns all that it reads.
   std::function<void(const Visitor& visit)> for_each;
@@ -84,7 +85,7 @@ struct SortedRecords {
   /// False saves a flush, but the records may then survive a crash that earlier batches do not.
   bool after_earlier_batches = true;
 };
-/// The same records as puts.
+/// The same records as puts and deletions.
 Batch BatchOf(const SortedRecords& records);
 
 /// An Engine::Ingest that is under way. Destroying it early leaves all of the records or none.
@@ -140,7 +141,7 @@ class Engine {
   /// As Write, with values that an Engine may take without a copy. `rests` are in the batch's
   /// order.
   virtual Status WriteShared(Batch batch, std::vector<ValueRest> rests);
-  /// Puts many records without passing them through memory, and without blocking. They count as one
+  /// Writes many records without passing them through memory, and without blocking. They are one
   /// batch that is written at some moment before Poll returns true, so until then nothing else may
   /// change their keys. Without space it waits for some, and kDiskFull holds meanwhile.
   virtual std::unique_ptr<Ingestion> Ingest(SortedRecords records);
@@ -183,6 +184,8 @@ using EngineFactory = std::function<runtime::Task<Result<std::unique_ptr<Engine>
 /// For simulation and tests: O(state) per Flush.
 EngineFactory MemoryEngineFactory();
 
+class BlockCache;
+
 /// RocksDB with its own write-ahead log off. Real world only: it owns threads and files. In a
 /// library of its own, coterie_storage_rocksdb.
 struct RocksOptions {
@@ -194,6 +197,8 @@ struct RocksOptions {
   int compaction_threads = 1;
   int flush_threads = 1;
   ScrubOptions scrub{};
+  /// Takes the place of `memory_bytes`, for an owner that resizes it (rocks_block_cache.h).
+  std::shared_ptr<BlockCache> cache{};
 };
 EngineFactory RocksEngineFactory(RocksOptions options = {});
 

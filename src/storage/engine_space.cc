@@ -124,7 +124,7 @@ class RegionEngine final : public Engine {
     records.for_each = [prefix = prefix_,
                         own = std::move(own)](const SortedRecords::Visitor& visit) {
       std::string full = prefix;
-      own([&](std::string_view key, std::string_view value) {
+      own([&](std::string_view key, std::optional<std::string_view> value) {
         full.resize(kRegionBytes);
         visit(full.append(key), value);
       });

@@ -338,6 +338,30 @@ TEST_P(EngineConformance, IngestedRecordsCountAsOneBatch) {
   EXPECT_NE(std::ranges::find(states, Contents()), states.end());
 }
 
+// Claim: an ingested record without a value deletes its key, and an empty value does not.
+TEST_P(EngineConformance, IngestionDeletesKeys) {
+  for (const std::size_t bytes : {std::size_t{100}, std::size_t{1} << 20}) {  // a batch and a file
+    Model model;
+    SortedRecords first = NumberedRecords(std::string(100, 'v'), model);
+    ASSERT_TRUE(world_.Run(IngestAll(&world_, engine_.get(), std::move(first))));
+    Batch unflushed;
+    unflushed.Put("m12000x", "v");
+    Write(std::move(unflushed));
+    const auto for_each = [](const SortedRecords::Visitor& visit) {
+      for (const char* key : {"absent", "m10000", "m12000x"}) visit(key, std::nullopt);
+      visit("m13000", std::string_view());
+    };
+    ASSERT_TRUE(
+        world_.Run(IngestAll(&world_, engine_.get(), {.for_each = for_each, .bytes = bytes})));
+    model.erase("m10000");
+    model["m13000"] = "";
+    EXPECT_TRUE(Contents() == model);
+    ASSERT_TRUE(world_.Run(engine_->Flush()));
+    Reopen();
+    EXPECT_TRUE(Contents() == model);
+  }
+}
+
 // Claim: chunks of a snapshot rebuild the state of when the reader was made, from any cursor, while
 // writes go on; a damaged, repeated or skipped chunk is refused and changes nothing.
 TEST_P(EngineConformance, SnapshotChunksRebuildTheState) {

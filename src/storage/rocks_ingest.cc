@@ -200,9 +200,10 @@ void RocksIngester::WriteFile(rocksdb::DB& db, Job& job) {
                                   /*invalidate_page_cache=*/false);
     std::uint64_t count = 0;
     rocksdb::Status status = writer.Open(job.path);
-    job.records.for_each([&](std::string_view key, std::string_view value) {
+    job.records.for_each([&](std::string_view key, std::optional<std::string_view> value) {
       if (!status.ok()) return;
-      status = writer.Put({key.data(), key.size()}, {value.data(), value.size()});
+      const rocksdb::Slice slice(key.data(), key.size());
+      status = value ? writer.Put(slice, {value->data(), value->size()}) : writer.Delete(slice);
       ++count;
     });
     rocksdb::ExternalSstFileInfo file;

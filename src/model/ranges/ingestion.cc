@@ -196,8 +196,8 @@ Result<Store::Answers> Store::FinishIngest() {
   COT_TRY(Write({}, std::move(done.meta)));
   only_ingested_ = only_ingested;
   if (follower_ != nullptr && done.has_intents) {
-    done.records.for_each([this](std::string_view record, std::string_view value) {
-      follower_->OnIntent(record, value);
+    done.records.for_each([this](std::string_view record, std::optional<std::string_view> value) {
+      if (value) follower_->OnIntent(record, *value);
     });
   } else if (follower_ != nullptr) {
     follower_->OnReplaced();  // a block has more keys than a feed's window keeps

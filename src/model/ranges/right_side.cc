@@ -122,10 +122,11 @@ Status RightSide::Follow(const storage::Batch& batch) {
 Status RightSide::Follow(const storage::SortedRecords& records) {
   if (COT_TXN_MUTANT(kSplitMissesIngest)) return Ok();
   txn::BlockBuilder mine;
-  records.for_each([&](std::string_view record, std::string_view value) {
+  records.for_each([&](std::string_view record, std::optional<std::string_view> value) {
+    COT_ASSERT(value.has_value());  // range shards ingest only puts
     if (!IsCopied(record) || !layout::IsBehind(record, begin_)) return;
-    bytes_ += BytesOf(record, value);
-    mine.Add(record, value);
+    bytes_ += BytesOf(record, *value);
+    mine.Add(record, *value);
   });
   if (mine.empty()) return Ok();
   queued_bytes_ += mine.size();
