@@ -44,6 +44,9 @@ COT_METRIC(kRedisCheckpointRecords, kCounter, "coterie_redis_checkpoint_records_
 COT_METRIC(kRedisReceivedBytes, kCounter, "coterie_redis_received_bytes_total", "", "Bytes received from Redis clients.")
 COT_METRIC(kRedisSentBytes, kCounter, "coterie_redis_sent_bytes_total", "", "Bytes sent to Redis clients.")
 
+COT_METRIC(kCachePoolBytes, kGauge, "coterie_cache_pool_bytes", "", "The part of the setting `memory` that the caches share.")
+COT_METRIC(kCacheBytes, kGauge, "coterie_cache_bytes", "cache", "The part of the cache pool that is in use.")
+COT_METRIC(kCacheCapacityBytes, kGauge, "coterie_cache_capacity_bytes", "cache", "The size above which a cache evicts entries. It follows the use of all caches.")
 COT_METRIC(kMemoryBudget, kGauge, "coterie_memory_budget_bytes", "", "The setting `request_memory`.")
 COT_METRIC(kMemoryReserved, kGauge, "coterie_memory_reserved_bytes", "consumer", "The part of `request_memory` that is in use.")
 COT_METRIC(kBufferPoolBytes, kGauge, "coterie_buffer_pool_bytes", "state", "Memory of I/O buffers of 16 KiB or more: `used`, or `idle` and kept for reuse.")

@@ -28,6 +28,7 @@
 #include "node/route/kv_client.h"
 #include "node/settings/live_settings.h"
 #include "node/shards/balancer.h"
+#include "node/shards/group_caches.h"
 #include "node/shards/raft_groups.h"
 #include "placement/map_tree.h"
 #include "runtime/disk.h"
@@ -72,6 +73,7 @@ struct Node::Parts {
   ControlState control_state;
   std::unique_ptr<Transport> transport;
   std::unique_ptr<GroupHost> host;
+  std::unique_ptr<GroupCaches> caches;
   std::unique_ptr<RaftGroups> groups;
   std::unique_ptr<MapFeed> feed;
   std::unique_ptr<ControlKeyspace> control;
@@ -317,11 +319,12 @@ runtime::Task<Status> Node::Parts::OpenStorage() {
   ranges::LimitWriteTrackers(shares.written_spans);
   auto log_memory = std::make_shared<LogMemory>();
   log_memory->bytes_max = config.raft_log_bytes == 0 ? shares.raft_log : config.raft_log_bytes;
-  // The other reactors share the other half.
-  const std::size_t key_cache_bytes = config.reactors > 1 ? shares.keys / 2 : shares.keys;
+  const std::size_t key_cache_bytes = shares.first_capacity / std::max(config.reactors, 1U);
   host = std::make_unique<GroupHost>(GroupHost{
       world, config, config.id, *wal, *transport, lost.get(), std::move(log_memory),
       std::make_shared<kv::KeyCacheMemory>(key_cache_bytes), std::make_shared<MoveRate>()});
+  world.caches().Join(runtime::NewCachePool(shares.cache_pool));
+  caches = std::make_unique<GroupCaches>(*host, /*first_reactor=*/true);
   COT_CO_TRY(co_await OpenGroups());
 
   std::vector<placement::NodeInfo> first;

@@ -25,6 +25,7 @@ namespace coterie::runtime {
 
 class JobScheduler;
 class MemoryBudget;
+class ReactorCaches;
 class Tracer;
 
 /// What this process has taken of the machine; zero where that is not measured (in simulation).
@@ -69,6 +70,8 @@ class World {
   Connections& connections() { return connections_; }
   /// This reactor's side of the node's budget for requests (memory_budget.h).
   MemoryBudget& memory() { return *memory_; }
+  /// This reactor's side of the node's pool for caches (cache_pool.h).
+  ReactorCaches& caches() { return *caches_; }
   /// The scheduler of this reactor's background work (jobs.h).
   JobScheduler& jobs() { return *jobs_; }
   /// What operators are to see: figures, and the requests that took long.
@@ -110,6 +113,7 @@ class World {
   clock::ClusterDate date_;
   std::shared_ptr<Tracer> tracer_;
   std::unique_ptr<MemoryBudget> memory_;
+  std::unique_ptr<ReactorCaches> caches_;
   std::unique_ptr<JobScheduler> jobs_;
 };
 

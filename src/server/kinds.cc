@@ -65,7 +65,7 @@ node::LeaderlessOptions OptionsOfCells(const node::Node& node, std::size_t parts
   const node::NodeConfig& config = node.config();
   const node::MemoryShares memory = node::SharesOfMemory(config.memory);
   node::LeaderlessOptions options;
-  options.store.cache_bytes_max = memory.cells / parts;
+  options.store.cache_bytes_max = memory.first_capacity / parts;
   options.store.dirty_bytes_max = memory.cells_dirty / parts;
   options.history_bytes_max = memory.mutations / parts;
   options.write_back_interval = config.cells_write_back;
@@ -76,7 +76,7 @@ node::LeaderlessOptions OptionsOfCells(const node::Node& node, std::size_t parts
 
 node::PaxosOptions OptionsOfRegisters(const node::Node& node, std::size_t parts) {
   const node::MemoryShares memory = node::SharesOfMemory(node.config().memory);
-  return {.cache_bytes_max = memory.registers / parts,
+  return {.cache_bytes_max = memory.first_capacity / parts,
           .dirty_bytes = memory.registers_dirty / parts,
           .move_rate = node.group_host().move_rate};
 }

@@ -76,6 +76,7 @@ Task<Status> OpenLanes::OpenNodes(node::Node* node, node::FailureDetector* detec
                            .move_rate = node->group_host().move_rate,
                            .clock = node->group_host().clock,
                            .request_memory = node->world().memory().pool(),
+                           .cache_pool = node->world().caches().pool(),
                            .user_usages = user_usages_,
                            .control_data = node->groups().control_state().published(),
                            .table = locator.table(),

@@ -12,6 +12,7 @@
 #include "node/host/reactor_transport.h"
 #include "node/route/shard_client.h"
 #include "node/settings/range_settings.h"
+#include "node/shards/group_caches.h"
 #include "runtime/memory_budget.h"
 #include "service/streams/stream_keyspaces.h"
 #include "storage/durable_dir.h"
@@ -59,6 +60,7 @@ struct ReactorNode::Parts {
   std::unique_ptr<node::LostMemory> lost;
   node::ReactorTransport transport;
   std::unique_ptr<node::GroupHost> host;
+  std::unique_ptr<node::GroupCaches> caches;
   std::unique_ptr<node::RaftGroups> groups;
 
   /// The lane keeps these apart, because they must go before the leaderless replicas that they use.
@@ -115,6 +117,7 @@ Task<Result<ReactorNode*>> ReactorNode::Open(Seed seed) {
       new ReactorNode(std::make_unique<Parts>(std::move(seed))));
   Parts& parts = *made->parts_;
   parts.world.memory().Join(parts.seed.request_memory);
+  parts.world.caches().Join(parts.seed.cache_pool);
   if (parts.has_own_world()) parts.world.ShareTracerOf(parts.first.world());
   parts.state.PublishShared(std::move(parts.seed.control_data));
   parts.locator.Join(*parts.seed.reactors, parts.seed.index);
@@ -125,11 +128,12 @@ Task<Result<ReactorNode*>> ReactorNode::Open(Seed seed) {
   made->Take(std::move(parts.seed.surroundings));
   const node::NodeConfig& config = parts.seed.config;
   const std::size_t key_cache_bytes =
-      node::SharesOfMemory(config.memory).keys / 2 / (parts.seed.reactors->size() - 1);
+      node::SharesOfMemory(config.memory).first_capacity / parts.seed.reactors->size();
   parts.host = std::make_unique<node::GroupHost>(
       node::GroupHost{parts.world, config, config.id, *parts.wal, parts.transport, parts.lost.get(),
                       parts.seed.log_memory, std::make_shared<kv::KeyCacheMemory>(key_cache_bytes),
                       parts.seed.move_rate, parts.seed.clock});
+  parts.caches = std::make_unique<node::GroupCaches>(*parts.host, /*first_reactor=*/false);
   parts.groups = std::make_unique<node::RaftGroups>(
       *parts.host, parts.state, parts.locator, parts.seed.engines, parts.seed.cluster_id,
       std::vector<NodeId>(), parts.wal->TakeRecovered(), node::KvGroup::Machines());

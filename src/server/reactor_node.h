@@ -11,6 +11,7 @@
 #include "node/host/reactors.h"
 #include "node/leaderless/lanes.h"
 #include "node/shards/raft_groups.h"
+#include "runtime/cache_pool.h"
 #include "runtime/memory_pool.h"
 #include "service/txn/transactions.h"
 
@@ -34,6 +35,7 @@ class ReactorNode {
     std::shared_ptr<node::MoveRate> move_rate;
     std::shared_ptr<node::NodeClock> clock;
     std::shared_ptr<runtime::MemoryPool> request_memory;
+    std::shared_ptr<runtime::CachePool> cache_pool;
     std::shared_ptr<node::UserUsages> user_usages;
     std::shared_ptr<const node::ControlData> control_data;
     std::shared_ptr<const node::ShardTable> table;

@@ -10,7 +10,7 @@ coterie_library(coterie_storage
 find_package(RocksDB REQUIRED)
 coterie_library(coterie_storage_rocksdb
   SOURCES engine_rocksdb.cc entry_blocks.cc rocks_deletions.cc rocks_files.cc rocks_garbage.cc rocks_ingest.cc rocks_memtable.cc rocks_read_pool.cc rocks_reads.cc rocks_stalls.cc
-          rocks_crc32c.cc rocks_encryption.cc rocks_faults.cc rocks_merge.cc rocks_stored_file.cc rocks_table_file.cc
+          rocks_block_cache.cc rocks_crc32c.cc rocks_encryption.cc rocks_faults.cc rocks_merge.cc rocks_stored_file.cc rocks_table_file.cc
           rocks_read_errors.cc rocks_scrub.cc rocks_status.cc rocks_verify.cc
   DEPS coterie_storage coterie_encryption coterie_runtime_real)
 # Its archive: in the shared library each of its many thread-local counters costs a call.

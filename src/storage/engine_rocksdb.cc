@@ -30,6 +30,7 @@
 #include "storage/durable_dir.h"
 #include "storage/engine.h"
 #include "storage/large_values.h"
+#include "storage/rocks_block_cache.h"
 #include "storage/rocks_deletions.h"
 #include "storage/rocks_encryption.h"
 #include "storage/rocks_faults.h"
@@ -545,7 +546,8 @@ Task<Result<std::unique_ptr<Engine>>> OpenRocksEngine(
 }  // namespace
 
 EngineFactory RocksEngineFactory(RocksOptions options) {
-  const auto cache = rocksdb::NewLRUCache(options.memory_bytes, /*num_shard_bits=*/2);
+  if (options.cache == nullptr) options.cache = std::make_shared<BlockCache>(options.memory_bytes);
+  const auto cache = options.cache->rocks();
   const auto descriptors = std::make_shared<DescriptorCache>(options.files_max);
   return [options, cache, descriptors](World& world, std::string dir) {
     return OpenRocksEngine(world, std::move(dir), options, cache, descriptors);

@@ -24,6 +24,7 @@
 #include "node/host/scrub_options.h"
 #include "node/repair/rebuilder.h"
 #include "node/settings/live_settings.h"
+#include "runtime/cache_pool.h"
 #include "runtime/real/buffer_pool.h"
 #include "runtime/real/clock_bound.h"
 #include "runtime/real/disk_faults.h"
@@ -34,6 +35,7 @@
 #include "runtime/sync.h"
 #include "server/probes.h"
 #include "server/server.h"
+#include "storage/rocks_block_cache.h"
 
 namespace coterie::cli {
 
@@ -57,6 +59,7 @@ struct Life {
   runtime::Notification changed;
   std::optional<int> signal;
   bool rebuild_planned = false;
+  std::optional<runtime::CacheShare> block_cache;
   std::optional<Result<std::unique_ptr<server::Server>>> started;
 };
 
@@ -89,10 +92,18 @@ runtime::Task<void> StartServer(Life* life, node::NodeConfig config, EngineSizes
   storage::RocksOptions rocks;
   const node::MemoryShares memory = node::SharesOfMemory(config.memory, config.reactors);
   rocks.memtable_bytes = engine.memtable_bytes == 0 ? memory.memtable : engine.memtable_bytes;
-  // Memtables are charged to the block cache, so an explicit size gets room for them on top.
+  // Memtables are charged to the block cache, so it gets room for them on top.
   const std::size_t memtables = kMemtablesReserved * rocks.memtable_bytes;
-  rocks.memory_bytes = engine.cache_bytes == 0 ? std::max(memory.engines, 2 * memtables)
-                                               : engine.cache_bytes + memtables;
+  if (engine.cache_bytes == 0) {
+    rocks.cache = std::make_shared<storage::BlockCache>(memory.first_capacity + memtables);
+    life->block_cache.emplace(life->world, runtime::CacheKind::kBlocks, rocks.cache);
+  } else {
+    // An explicit size is fixed. It may exceed the pool, of which it takes a third at most.
+    rocks.memory_bytes = engine.cache_bytes + memtables;
+    const runtime::CacheUse use{.bytes = std::min(rocks.memory_bytes, memory.cache_pool / 3)};
+    life->block_cache.emplace(
+        life->world, runtime::CacheKind::kBlocks, [use] { return use; }, nullptr);
+  }
   rocks.files_max = node::SharesOf(life->world.DescriptorsMax()).table_files;
   const node::EngineThreads threads =
       node::EngineThreadsFor(config.reactors, runtime::ProcessorsNow());

@@ -110,6 +110,7 @@ void Store::Prefetch(std::span<const MutationView> mutations) {
 Object& Store::State::Load(Shard& shard, std::string_view key) {
   if (Object* found = shard.objects.Find(key)) {
     found->referenced = true;
+    touched_bytes += found->charged;
     return *found;
   }
   auto made = std::make_unique<Object>();
@@ -137,6 +138,7 @@ Object& Store::State::Load(Shard& shard, std::string_view key) {
   }
   object.charged = object.Bytes();
   cached_bytes += object.charged;
+  touched_bytes += object.charged;
   return object;
 }
 
@@ -261,11 +263,24 @@ void Store::State::FinishEdit() {
   edited.clear();
 }
 
+runtime::CacheUse Store::use() const {
+  return {.bytes = state_->cached_bytes,
+          .pinned = state_->dirty_bytes,
+          .touched = state_->touched_bytes};
+}
+
+void Store::Resize(std::size_t cache_bytes_max) {
+  state_->options.cache_bytes_max = cache_bytes_max;
+  state_->Trim();
+}
+
 void Store::State::Trim() {
   if (cached_bytes <= options.cache_bytes_max || pins > 0) return;
+  constexpr int kSparedMax = 16384;  // a whole round of a large cache would block the reactor
+  int spared = 0;
   while (cached_bytes > options.cache_bytes_max && hand != nullptr) {
     Object& object = *hand;
-    if (object.referenced) {
+    if (object.referenced && spared++ < kSparedMax) {
       object.referenced = false;
       hand = object.next;
       continue;

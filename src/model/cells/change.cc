@@ -36,6 +36,7 @@ void Store::State::Recount(Object& object) {
   }
   const std::size_t bytes = object.Bytes();
   cached_bytes += bytes - object.charged;
+  if (bytes > object.charged) touched_bytes += bytes - object.charged;
   object.charged = bytes;
 }
 

@@ -27,8 +27,8 @@ Object* ObjectTable::Find(std::string_view key) const {
   return nullptr;
 }
 
-void ObjectTable::Grow() {
-  std::vector<Slot> old(slots_.empty() ? 16 : slots_.size() * 2);
+void ObjectTable::Rehash(std::size_t slots) {
+  std::vector<Slot> old(slots);
   old.swap(slots_);
   for (Slot& slot : old) {
     if (slot.object == nullptr) continue;
@@ -39,7 +39,7 @@ void ObjectTable::Grow() {
 }
 
 Object& ObjectTable::Insert(std::unique_ptr<Object> object) {
-  if (4 * (size_ + 1) > 3 * slots_.size()) Grow();
+  if (4 * (size_ + 1) > 3 * slots_.size()) Rehash(slots_.empty() ? 16 : slots_.size() * 2);
   const std::uint64_t hash = Hash(object->key);
   std::size_t at = Home(hash);
   while (slots_[at].object != nullptr) at = Next(at);
@@ -64,6 +64,7 @@ void ObjectTable::Erase(Object& object) {
     slots_[hole] = std::move(slots_[at]);
     hole = at;
   }
+  if (8 * (size_ + 2) < slots_.size()) Rehash(slots_.size() / 2);
 }
 
 }  // namespace coterie::cells

@@ -37,7 +37,7 @@ class ObjectTable {
   };
   std::size_t Home(std::uint64_t hash) const { return hash & (slots_.size() - 1); }
   std::size_t Next(std::size_t at) const { return (at + 1) & (slots_.size() - 1); }
-  void Grow();
+  void Rehash(std::size_t slots);
 
   std::vector<Slot> slots_;  ///< a power of two, or none
   std::size_t size_ = 0;

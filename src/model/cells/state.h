@@ -119,6 +119,7 @@ struct Store::State {
   Shard* last_shard = nullptr;
   Object* hand = nullptr;  ///< of the clock
   std::size_t cached_bytes = 0;
+  std::uint64_t touched_bytes = 0;
   std::size_t dirty_bytes = 0;
   std::uint64_t wall_ms = 0;
   LogIndex journal;

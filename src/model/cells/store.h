@@ -17,6 +17,7 @@
 #include "keyspace/promise.h"
 #include "replication/leaderless/mutation.h"
 #include "replication/leaderless/shard_store.h"
+#include "runtime/cache_policy.h"
 #include "storage/engine.h"
 
 namespace coterie::cells {
@@ -77,6 +78,10 @@ class Store final : public leaderless::ShardStore {
  public:
   Store(StoreOptions options);
   ~Store() override;
+
+  /// For the node's pool (runtime/cache_pool.h). Resize replaces `cache_bytes_max`.
+  runtime::CacheUse use() const;
+  void Resize(std::size_t cache_bytes_max);
 
   /// Takes over the state in `engine`, which must outlive this. Once, before all else. Errors:
   /// kCorruptState, kIo.

@@ -17,6 +17,11 @@ std::uint32_t HashOf(std::string_view key) {
 }
 }  // namespace
 
+void KeyCacheMemory::Resize(std::size_t bytes_max) {
+  bytes_max_ = bytes_max;
+  KeyCache::Trim(*this);
+}
+
 KeyCache::KeyCache(std::shared_ptr<KeyCacheMemory> memory) : memory_(std::move(memory)) {}
 
 void KeyCache::Table::Insert(Slot slot) {
@@ -25,9 +30,9 @@ void KeyCache::Table::Insert(Slot slot) {
   slots[at] = slot;
 }
 
-void KeyCache::Table::Grow() {
+void KeyCache::Table::Rehash(std::size_t size) {
   constexpr std::size_t kFirst = 8;
-  std::vector<Slot> before(std::max(2 * slots.size(), kFirst));
+  std::vector<Slot> before(std::max(size, kFirst));
   before.swap(slots);
   for (const Slot& slot : before) {
     if (slot.row != nullptr) Insert(slot);
@@ -51,7 +56,9 @@ void KeyCache::Expect(std::string_view key) const {
 
 const KeyCache::Row* KeyCache::Find(std::string_view key) {
   Row* const found = RowOf(key, HashOf(key));
-  if (found != nullptr) found->used_ = true;
+  if (found == nullptr) return nullptr;
+  found->used_ = true;
+  memory_->touched_ += found->cost();
   return found;
 }
 
@@ -78,6 +85,7 @@ void KeyCache::Put(Row* row, std::uint32_t hash, std::string_view key, const Hea
     row = nullptr;
   }
   if (row == nullptr) row = Add(hash, key, value.size());
+  memory_->touched_ += row->cost();
   row->head = head;
   row->used_ = known;
   row->has_value_ = with_value;
@@ -96,7 +104,7 @@ KeyCache::Row* KeyCache::Add(std::uint32_t hash, std::string_view key, std::size
   memory_->bytes_ += row->cost();
   memory_->Append(*row);
   Table& table = TableOf(hash);
-  if (8 * ++table.rows > 5 * table.slots.size()) table.Grow();
+  if (8 * ++table.rows > 5 * table.slots.size()) table.Rehash(2 * table.slots.size());
   table.Insert({row, hash});
   return row;
 }
@@ -115,6 +123,7 @@ void KeyCache::Remove(Row* row) {
   }
   table.slots[hole] = {};
   --table.rows;
+  if (8 * (table.rows + 1) < table.slots.size()) table.Rehash(table.slots.size() / 2);
   Free(row);
 }
 
@@ -125,18 +134,18 @@ void KeyCache::Free(Row* row) {
   ::operator delete(row);
 }
 
-void KeyCache::Trim() {
+void KeyCache::Trim(KeyCacheMemory& memory) {
   constexpr int kSparedMax = 64;  // of those that were used, in one go
-  const auto& ends = memory_->ends_;
+  const auto& ends = memory.ends_;
   int spared = 0;
-  const std::size_t dirty = std::min(memory_->dirty_bytes(), memory_->dirty_bytes_max());
-  while (memory_->bytes_ + dirty > memory_->bytes_max_) {
+  const std::size_t dirty = std::min(memory.dirty_bytes(), memory.dirty_bytes_max());
+  while (memory.bytes_ + dirty > memory.bytes_max_) {
     COT_ASSERT(ends.newer != &ends);
     Row& next = static_cast<Row&>(*ends.newer);
     if (next.used_ && spared++ < kSparedMax) {
       next.used_ = false;
       KeyCacheMemory::Unlink(next);
-      memory_->Append(next);
+      memory.Append(next);
       continue;
     }
     next.owner_->has_all_ = false;

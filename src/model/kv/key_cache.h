@@ -8,6 +8,7 @@
 #include <vector>
 
 #include "model/kv/layout.h"
+#include "runtime/cache_policy.h"
 
 namespace coterie::kv {
 
@@ -18,6 +19,9 @@ class KeyCacheMemory {
   explicit KeyCacheMemory(std::size_t bytes_max) : bytes_max_(bytes_max) {}
   KeyCacheMemory(const KeyCacheMemory&) = delete;
   KeyCacheMemory& operator=(const KeyCacheMemory&) = delete;
+  /// For the node's pool (runtime/cache_pool.h). Resize trims as KeyCache::Trim does.
+  runtime::CacheUse use() const { return {.bytes = bytes_, .touched = touched_}; }
+  void Resize(std::size_t bytes_max);
   std::size_t bytes() const { return bytes_; }
   /// DirtyRecords may take so much of the bound, and the caches make room for them.
   std::size_t dirty_bytes_max() const { return bytes_max_ / 2; }
@@ -41,7 +45,8 @@ class KeyCacheMemory {
     row.older->newer = row.newer;
   }
 
-  const std::size_t bytes_max_;
+  std::uint64_t touched_ = 0;
+  std::size_t bytes_max_;
   std::size_t bytes_ = 0;
   std::size_t dirty_bytes_ = 0;
   // .older is the row that came last, .newer the one that goes next, unless it was used meanwhile:
@@ -76,7 +81,8 @@ class KeyCache {
   void Follow(std::string_view key, const Head& head, std::string_view value);
   /// Drops keys that were not used lately, whosesoever, down to the bound. Not within an Apply:
   /// what it changed must stay until its batch is in the Engine.
-  void Trim();
+  void Trim() { Trim(*memory_); }
+  static void Trim(KeyCacheMemory& memory);
   /// Forgets all; `none_exist`: the store is empty.
   void Clear(bool none_exist = false);
   /// What is not here does not exist: a new key is one without asking the Engine.
@@ -94,7 +100,7 @@ class KeyCache {
     std::size_t rows = 0;
     std::size_t mask() const { return slots.size() - 1; }
     void Insert(Slot slot);
-    void Grow();
+    void Rehash(std::size_t size);
   };
 
   Table& TableOf(std::uint32_t hash) { return tables_[hash >> 26]; }
@@ -123,7 +129,8 @@ class KeyCache::Row : KeyCacheMemory::Links {
   Row() = default;
   char* bytes() { return reinterpret_cast<char*>(this + 1); }
   const char* bytes() const { return reinterpret_cast<const char*>(this + 1); }
-  std::size_t cost() const { return sizeof(Row) + sizeof(Slot) + key_bytes_ + value_room_; }
+  /// A table has two or three slots for each row, and the allocator rounds sizes up.
+  std::size_t cost() const { return sizeof(Row) + (3 * sizeof(Slot)) + key_bytes_ + value_room_; }
 
   KeyCache* owner_ = nullptr;
   std::uint32_t hash_ = 0;

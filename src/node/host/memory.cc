@@ -16,16 +16,15 @@ constexpr std::size_t kMemtableMax = 32 * kMiB;
 MemoryShares SharesOfMemory(std::size_t memory, std::size_t reactors) {
   COT_ASSERT(memory >= kMemoryMin);
   const std::size_t part = (memory - kProgram) / 32;
-  return {.engines = 8 * part,
+  return {.cache_pool = 24 * part,
+          .mutations = 2 * part,
+          .written_spans = 2 * part,
           .memtable = std::min({part, kMemtableMax, std::max(2 * part / reactors, kMiB)}),
           .raft_log = 4 * part,
-          .keys = 4 * part,
-          .cells = 6 * part,
+          .records_dirty = 8 * part,
           .cells_dirty = 2 * part,
-          .mutations = 2 * part,
-          .registers = 2 * part,
           .registers_dirty = part / 2,
-          .written_spans = 2 * part};
+          .first_capacity = 4 * part};
 }
 
 std::size_t DefaultMemory(std::size_t total) {

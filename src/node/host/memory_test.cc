@@ -9,14 +9,13 @@ namespace {
 TEST(Memory, SharesAreWithinTheWhole) {
   for (std::size_t memory = kMemoryMin; memory < std::size_t{64} << 30; memory += memory / 7) {
     const MemoryShares shares = SharesOfMemory(memory);
-    const std::size_t all = shares.engines + shares.raft_log + shares.keys + shares.cells +
-                            shares.mutations + shares.registers + shares.written_spans;
+    const std::size_t all = shares.cache_pool + shares.mutations + shares.written_spans;
     EXPECT_LE(all, memory - (64u << 20)) << memory;
-    EXPECT_LE(shares.cells_dirty, shares.cells / 2);
-    EXPECT_LE(shares.registers_dirty, shares.registers / 2);
     // The control keyspace's, the cells', the registers' and the raft groups' engines have two each
     // while they are flushed.
-    EXPECT_LE(4 * 2 * shares.memtable, shares.engines) << memory;
+    const std::size_t pinned = (shares.memtable * 4 * 2) + shares.raft_log + shares.records_dirty +
+                               shares.cells_dirty + shares.registers_dirty;
+    EXPECT_LT(pinned, shares.cache_pool) << memory;
   }
 }
 

@@ -23,6 +23,7 @@
 #include "replication/leaderless/messages.h"
 #include "replication/leaderless/mutation.h"
 #include "replication/leaderless/tracker.h"
+#include "runtime/cache_pool.h"
 #include "runtime/jobs.h"
 #include "runtime/scope.h"
 #include "runtime/sync.h"
@@ -476,6 +477,7 @@ struct LeaderlessReplicas::State {
   storage::DirectoryHome home;
   std::unique_ptr<storage::Engine> engine;
   cells::Store store;
+  runtime::CacheShare cache_share{world, runtime::CacheKind::kCells, &store};
   tables::Store tables;
   const std::unique_ptr<TableService> table_service;
   const std::unique_ptr<ShardSplits> splits;

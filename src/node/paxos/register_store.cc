@@ -166,6 +166,7 @@ Result<paxos::Register*> RegisterStore::Find(ShardId shard, std::string_view key
   } else {
     used_.splice(used_.begin(), used_, found_->second.used);
   }
+  touched_bytes_ += found_->second.bytes;
   return &found_->second.state;
 }
 
@@ -202,10 +203,15 @@ void RegisterStore::Erase() {
   Save();
 }
 
-void RegisterStore::Evict() {
+void RegisterStore::Resize(std::size_t cache_bytes_max) {
+  options_.cache_bytes_max = cache_bytes_max;
+  Evict(/*looked_max=*/8192);
+}
+
+void RegisterStore::Evict(int looked_max) {
   // Looks at some of the oldest only: dirty ones may stand in the way until they are written.
   auto oldest = used_.end();
-  for (int looked = 0; bytes_ > options_.cache_bytes_max && looked < 8; ++looked) {
+  for (int looked = 0; bytes_ > options_.cache_bytes_max && looked < looked_max; ++looked) {
     if (oldest == used_.begin()) return;
     const auto candidate = *--oldest;
     if (candidate->second.dirty || candidate == found_) continue;

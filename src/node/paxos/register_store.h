@@ -13,6 +13,7 @@
 #include "consensus/paxos/acceptor.h"
 #include "node/host/journal.h"
 #include "node/host/shard_locator.h"
+#include "runtime/cache_pool.h"
 #include "runtime/scope.h"
 #include "runtime/sync.h"
 #include "runtime/world.h"
@@ -98,6 +99,12 @@ class RegisterStore {
   /// Of the registers that have been written back.
   std::uint64_t ApproximateBytes(ShardId shard) const;
 
+  /// For the node's pool (runtime/cache_pool.h). Resize replaces `cache_bytes_max`.
+  runtime::CacheUse use() const {
+    return {.bytes = bytes_, .pinned = dirty_bytes_, .touched = touched_bytes_};
+  }
+  void Resize(std::size_t cache_bytes_max);
+
   Journal& journal() { return journal_; }
   /// Changed registers fill the memory: nothing more should be changed until some are written.
   bool overloaded() const { return dirty_bytes_ > 4 * options_.dirty_bytes; }
@@ -120,14 +127,14 @@ class RegisterStore {
   Status LoadMeta();
   Status LoadFences();
   void Count(Entries::iterator entry, bool dirty);
-  void Evict();
+  void Evict(int looked_max = 8);
   runtime::Task<void> WriteBackLoop();
   runtime::Task<void> WatchOldLog();
   storage::Batch Collect(LogIndex covered) const;
 
   runtime::World& world_;
   Journal& journal_;
-  const StoreOptions options_;
+  StoreOptions options_;
   std::unique_ptr<storage::Engine> engine_;
   std::uint64_t starts_ = 0;
   struct FenceMark {
@@ -146,11 +153,13 @@ class RegisterStore {
   Entries::iterator found_ = entries_.end();
   std::size_t bytes_ = 0;
   std::size_t dirty_bytes_ = 0;
+  std::uint64_t touched_bytes_ = 0;
   std::map<ShardId, std::uint64_t> dropped_;  ///< whose registers the engine still has: which drop
   std::uint64_t drops_ = 0;
   LogIndex written_;  ///< what the engine holds of the journal
   bool writing_ = false;
   runtime::Notification full_;
+  runtime::CacheShare cache_share_{world_, runtime::CacheKind::kRegisters, this};
   runtime::Scope scope_;
 };
 

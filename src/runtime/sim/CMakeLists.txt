@@ -3,7 +3,7 @@ coterie_library(coterie_runtime_sim
           sim_disk.cc sim_file_reader.cc sim_world.cc simulation.cc
   DEPS coterie_runtime)
 coterie_test(runtime_sim_test SOURCES simulation_test.cc faults_test.cc disk_faults_test.cc sim_bed.cc ../slow_operations_test.cc
-          ../jobs_test.cc ../lane_test.cc ../memory_budget_test.cc ../world_conformance_test.cc DEPS coterie_runtime_sim)
+          ../cache_pool_test.cc ../jobs_test.cc ../lane_test.cc ../memory_budget_test.cc ../world_conformance_test.cc DEPS coterie_runtime_sim)
 
 # Linked as objects, so that the traps are in the binary whether or not anything asks for them.
 add_library(coterie_runtime_sim_traps OBJECT traps.cc)
