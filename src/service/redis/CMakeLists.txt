@@ -1,6 +1,6 @@
 coterie_library(coterie_node_redis
   SOURCES all_keys.cc blocked_clients.cc commands.cc expiring_keys.cc effects.cc following.cc forwarded_jobs.cc garbage.cc history.cc
-          large_jobs.cc large_reads.cc large_removals.cc leader_jobs.cc other_database.cc paxos.cc queues.cc raft.cc range_jobs.cc
+          large_jobs.cc large_reads.cc large_removals.cc leader_jobs.cc other_database.cc paxos.cc pipeline_jobs.cc queues.cc raft.cc range_jobs.cc
           range_keys.cc range_lines.cc read_records.cc register_view.cc submit.cc transaction.cc user_registers.cc waiting.cc
           other_reactor.cc expiry.cc expiry_passes.cc key_conversion_job.cc key_reservations.cc keyspace_jobs.cc
           pipeline.cc

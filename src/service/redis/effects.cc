@@ -72,7 +72,7 @@ Task<RaftJobs::Group> RaftJobs::RunEffects(Queue* queue) {
     const Instant overlap_at = flight.last_began + kOverlapAfter;
     if (!starts) {
       co_await queue_changed_.Wait();
-    } else if (!flight.batches.empty() && 2 * queue->waiting.size() < kTogetherMax.value() &&
+    } else if (!flight.batches.empty() && !queue->Holds(kTogetherMax.value() / 2) &&
                world_.Now() < overlap_at) {
       co_await queue_changed_.WaitUntil(overlap_at);
     } else {

@@ -86,6 +86,43 @@ std::optional<Job> GetForwardedJob(std::string_view& in, Instant now) {
   return job;
 }
 
+/// How EncodeExec begins for one command without watched keys.
+constexpr std::string_view kOnePlainCommand("\0\1", 2);
+
+/// A pipeline travels as a job for each command, which any leader can decode.
+void PutPipeline(std::string& out, const Job& job, Instant now) {
+  std::string head;
+  PutJobHead(head, job, now);
+  std::string command;
+  for (std::size_t i = job.first_command; i < job.pipeline->size(); ++i) {
+    const Words words = job.pipeline->words(i);
+    command = kOnePlainCommand;
+    PutVarint(command, words.size());
+    for (const std::string_view word : words) PutLengthPrefixed(command, word);
+    out += head;
+    PutLengthPrefixed(out, command);
+  }
+}
+
+/// False: `in` is not one plain command.
+bool GetPlainCommand(std::string_view in, std::vector<std::string_view>& words) {
+  if (!in.starts_with(kOnePlainCommand)) return false;
+  in.remove_prefix(kOnePlainCommand.size());
+  const auto count = GetVarint(in);
+  words.clear();
+  while (!in.empty()) {
+    const auto word = GetLengthPrefixed(in);
+    if (!word) return false;
+    words.push_back(*word);
+  }
+  return !words.empty() && count == words.size();
+}
+
+void PutReceiptItem(std::string& out, const JobOrigin& origin, std::string_view reply) {
+  PutOrigin(out, origin);
+  PutLengthPrefixed(out, reply.size() <= kReceiptReplyBytesMax ? reply : std::string_view());
+}
+
 }  // namespace
 
 std::string EncodeForwardedJobs(const JobOrigin& origin, std::string_view key,
@@ -98,6 +135,10 @@ std::string EncodeForwardedJobs(const JobOrigin& origin, std::string_view key,
   PutVarint(out, scripts.size());
   for (const std::string& text : scripts) PutLengthPrefixed(out, text);
   for (const Job& job : jobs) {
+    if (job.pipeline) {
+      PutPipeline(out, job, now);
+      continue;
+    }
     PutJobHead(out, job, now);
     PutLengthPrefixed(out, EncodeExec(job.commands, job.watched));
   }
@@ -139,6 +180,42 @@ std::optional<ForwardedJobs> DecodeForwardedJobs(std::string_view bytes, Instant
   return request;
 }
 
+std::optional<Job> DecodeForwardedPipeline(std::string_view bytes, Instant now,
+                                           const std::shared_ptr<Pipeline>& pipeline) {
+  auto origin = GetOrigin(bytes);
+  const auto term = GetVarint(bytes);
+  const auto key = GetLengthPrefixed(bytes);
+  if (!origin || !term || *term == 0 || !key || GetVarint(bytes) != 0U) return std::nullopt;
+  origin->term = Term(*term);
+  std::string_view first = bytes;
+  const auto flags = GetVarint(first);
+  const auto timeout_ms = GetVarint(first);
+  constexpr std::uint64_t kPlainFlags = kFlagResp3 | kFlagNoTouch;
+  if (!flags || !timeout_ms || (*flags & ~kPlainFlags) != 0) return std::nullopt;
+  const std::string_view head = bytes.substr(0, bytes.size() - first.size());
+  std::vector<std::string_view> words;
+  while (bytes.starts_with(head)) {
+    bytes.remove_prefix(head.size());
+    const auto encoded = GetLengthPrefixed(bytes);
+    if (!encoded || !GetPlainCommand(*encoded, words)) return std::nullopt;
+    const Command* const command = FindCommand(words.front());
+    // OBJECT first collects the accesses of all replicas.
+    if (command == nullptr || command->first <= 0 || command->id == CommandId::kObject ||
+        (command->flags & kBlocking) != 0 || HandlerOf(command->id) == nullptr ||
+        !command->AcceptsWords(words.size())) {
+      return std::nullopt;
+    }
+    pipeline->Add(*command, words);
+  }
+  if (!bytes.empty()) return std::nullopt;
+  return Job{
+      .protocol = (*flags & kFlagResp3) != 0 ? 3 : 2,
+      .deadline = now + std::chrono::milliseconds(std::min(*timeout_ms, kForwardedTimeoutMsMax)),
+      .origin = origin,
+      .accesses = {.no_touch = (*flags & kFlagNoTouch) != 0},
+      .pipeline = pipeline};
+}
+
 std::string EncodeForwardedReplies(const ForwardedReplies& replies) {
   std::string out(1, kRepliesMark);
   PutVarint(out, static_cast<std::uint64_t>(replies.revision));
@@ -173,9 +250,15 @@ std::string EncodeReceipt(std::span<const Job* const> jobs, std::span<const std:
     one_client = one_client && first && origin && origin->node == first->node &&
                  origin->client == first->client;
     if (!origin || replies[i] == kJobNotRun) continue;
-    PutOrigin(items, *origin);
-    const bool fits = replies[i].size() <= kReceiptReplyBytesMax;
-    PutLengthPrefixed(items, fits ? std::string_view(replies[i]) : std::string_view());
+    const Pipeline* const pipeline = jobs[i]->pipeline.get();
+    if (pipeline == nullptr) {
+      PutReceiptItem(items, *origin, replies[i]);
+      continue;
+    }
+    JobOrigin each = *origin;
+    for (each.index = jobs[i]->first_command; each.index < pipeline->answered(); ++each.index) {
+      PutReceiptItem(items, each, pipeline->reply(each.index));
+    }
   }
   if (!items.empty()) items.insert(items.begin(), one_client ? '\1' : '\0');
   return items;

@@ -36,6 +36,10 @@ std::string EncodeForwardedJobs(const JobOrigin& origin, std::string_view key,
                                 Instant now);
 /// nullopt: malformed.
 std::optional<ForwardedJobs> DecodeForwardedJobs(std::string_view bytes, Instant now);
+/// The same request as one job, whose commands are added to `pipeline`. nullopt: it has more than
+/// plain commands with the same options, or is malformed.
+std::optional<Job> DecodeForwardedPipeline(std::string_view bytes, Instant now,
+                                           const std::shared_ptr<Pipeline>& pipeline);
 
 struct ForwardedReplies {
   struct Item {
@@ -43,7 +47,7 @@ struct ForwardedReplies {
     bool script_read = true;
   };
   kv::Revision revision = 0;
-  std::vector<Item> items;  ///< one for each job
+  std::vector<Item> items;  ///< of the first jobs; the others were not run
 };
 std::string EncodeForwardedReplies(const ForwardedReplies& replies);
 /// nullopt: malformed, or an error reply.

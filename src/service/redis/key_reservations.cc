@@ -9,6 +9,7 @@
 #include "model/redis/words/command_keys.h"
 #include "runtime/sync.h"
 #include "service/redis/blocked_clients.h"
+#include "service/redis/pipeline.h"
 #include "service/redis/raft.h"
 
 namespace coterie::redis::ordered {
@@ -126,6 +127,17 @@ bool KeyReservations::MayAffect(const Job& first) {
     queues_.clear();
   }
   return !queues_.empty() || (first.awaited && first.claimant.id != 0);
+}
+
+bool KeyReservations::MayAffect(const Pipeline& pipeline) const {
+  const auto is_reserved = [this](std::string_view word) {
+    return queues_.contains(HashOfReservedKey(word));
+  };
+  for (std::size_t i = pipeline.answered(); i < pipeline.size() && !queues_.empty(); ++i) {
+    if (pipeline.command(i).group == "string") continue;
+    if (std::ranges::any_of(pipeline.words(i), is_reserved)) return true;
+  }
+  return false;
 }
 
 std::size_t KeyReservations::FirstPartOf(const std::vector<Job>& jobs) const {

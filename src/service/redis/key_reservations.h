@@ -15,6 +15,10 @@
 #include "runtime/task.h"
 #include "runtime/world.h"
 
+namespace coterie::redis {
+class Pipeline;
+}
+
 namespace coterie::redis::ordered {
 
 struct Job;
@@ -90,6 +94,8 @@ class KeyReservations {
 
   /// False: the submission that begins with `first` needs no ticket.
   bool MayAffect(const Job& first);
+  /// False: none of its commands adds or takes elements of a reserved key.
+  bool MayAffect(const Pipeline& pipeline) const;
 
   /// The number of jobs before the first that may take what an earlier one added to a reserved key.
   std::size_t FirstPartOf(const std::vector<Job>& jobs) const;

@@ -33,17 +33,29 @@ constexpr Duration kProbeAfter = 200ms;
 constexpr Duration kProbeTimeout = 2s;
 
 /// SCAN and its like stay on the node that has their cursors.
-bool MayForward(const std::vector<Job>& jobs) {
+bool MayForward(std::span<const Job> jobs) {
   if (COT_ORDERED_MUTANT(kGuardNothing)) return false;  // one leader's queue would hide it
+  const auto stays = [](const Command& command) {
+    return command.name.ends_with("scan") || HandlerOf(command.id) == nullptr;
+  };
   std::size_t bytes = 0;
   for (const Job& job : jobs) {
+    for (std::size_t i = job.first_command; job.pipeline && i < job.pipeline->size(); ++i) {
+      if (stays(job.pipeline->command(i))) return false;
+    }
     for (const QueuedCommand& queued : job.commands) {
-      const Command& command = *queued.command;
-      if (command.name.ends_with("scan") || HandlerOf(command.id) == nullptr) return false;
+      if (stays(*queued.command)) return false;
       for (const std::string& word : queued.words) bytes += word.size() + 1;
     }
   }
   return bytes <= kForwardedBytesMax;
+}
+
+/// Each job, once for each of its replies.
+std::vector<const Job*> JobsByReply(std::span<const Job> jobs) {
+  std::vector<const Job*> by_reply;
+  for (const Job& job : jobs) by_reply.insert(by_reply.end(), job.reply_count(), &job);
+  return by_reply;
 }
 
 Task<std::optional<ForwardedJobs>> DecodeOffReactor(runtime::World* world, std::string encoded) {
@@ -63,9 +75,9 @@ Task<std::optional<ForwardedJobs>> DecodeOffReactor(runtime::World* world, std::
 
 /// One request to the leader.
 struct RaftJobs::Forwarding {
-  Forwarding(RaftJobs& the_owner, const std::vector<Job>& the_jobs)
+  Forwarding(RaftJobs& the_owner, std::span<const Job> the_jobs)
       : owner(the_owner),
-        jobs(the_jobs),
+        jobs(JobsByReply(the_jobs)),
         request(owner.world_.random().Next()),
         receipts(jobs.size()),
         changed(owner.world_.executor()) {
@@ -76,7 +88,7 @@ struct RaftJobs::Forwarding {
   ~Forwarding() { owner.forwardings_.erase(request); }
 
   Task<void> CallLeader(NodeId leader, std::string encoded) {
-    const Instant deadline = jobs.back().deadline + 2 * kLargeTimeout;
+    const Instant deadline = jobs.back()->deadline + 2 * kLargeTimeout;
     Result<std::string> answer = co_await owner.call_node(leader, std::move(encoded), deadline);
     if (answer) {
       TakeAnswer(*answer);
@@ -93,11 +105,12 @@ struct RaftJobs::Forwarding {
     auto replies = DecodeForwardedReplies(answer);
     if (!replies) return;  // an error reply: it was refused as a whole
     done.revision = std::max(done.revision, replies->revision);
+    done.replies.reserve(jobs.size());
     for (std::size_t i = 0; i < std::min(jobs.size(), replies->items.size()); ++i) {
       ForwardedReplies::Item& item = replies->items[i];
       final = !item.reply.starts_with(kJobInDoubt);
       if (!final || item.reply == kJobNotRun) return;
-      if (jobs[i].script_read) *jobs[i].script_read = item.script_read;
+      if (jobs[i]->script_read) *jobs[i]->script_read = item.script_read;
       done.replies.push_back(std::move(item.reply));
     }
   }
@@ -106,13 +119,13 @@ struct RaftJobs::Forwarding {
   Submitted FromReceipts(std::size_t end) {
     for (std::size_t i = done.replies.size(); i < end; ++i) {
       const bool known = receipts[i] && !receipts[i]->empty();
-      done.replies.push_back(known ? *receipts[i] : Encoded(failure, jobs[i].protocol));
+      done.replies.push_back(known ? *receipts[i] : Encoded(failure, jobs[i]->protocol));
     }
     return std::move(done);
   }
 
   RaftJobs& owner;
-  const std::vector<Job>& jobs;
+  const Jobs jobs;  ///< by reply
   const std::uint64_t request;
   Submitted done;
   bool answered = false;  ///< the call has ended
@@ -157,7 +170,7 @@ void RaftJobs::OnReceipt(std::string_view bytes, kv::Revision revision) {
 
 // Clients expect EVALSHA to find a script that they sent with EVAL on this connection, even after
 // a change of leader.
-std::vector<std::string> RaftJobs::ScriptsForLeader(const std::vector<Job>& jobs, Term term) {
+std::vector<std::string> RaftJobs::ScriptsForLeader(std::span<const Job> jobs, Term term) {
   if (std::exchange(sent_scripts_term_, term) != term || sent_scripts_.size() > kSentScriptsMax) {
     sent_scripts_.clear();
   }
@@ -195,7 +208,7 @@ Task<void> RaftJobs::ProbeLeader(Forwarding* forwarding) {
   }
 }
 
-Task<RaftJobs::Submitted> RaftJobs::Forward(const std::string* key, const std::vector<Job>* jobs,
+Task<RaftJobs::Submitted> RaftJobs::Forward(std::string_view key, std::span<const Job> jobs,
                                             node::KvKeyspace* keyspace) {
   const node::ReplicaStatus status = keyspace->replica().status();
   self_ = status.self;
@@ -205,17 +218,17 @@ Task<RaftJobs::Submitted> RaftJobs::Forward(const std::string* key, const std::v
         [this](std::string_view receipt, kv::Revision revision) { OnReceipt(receipt, revision); });
   }
   const std::shared_ptr<const kv::ReceiptListener> listener = receipts_;
-  Forwarding call(*this, *jobs);
+  Forwarding call(*this, jobs);
   const JobOrigin origin{
-      .node = self_, .client = jobs->front().client, .request = call.request, .term = status.term};
-  std::vector<std::string> scripts = ScriptsForLeader(*jobs, status.term);
+      .node = self_, .client = jobs.front().client, .request = call.request, .term = status.term};
+  std::vector<std::string> scripts = ScriptsForLeader(jobs, status.term);
   std::string request;
-  if (IsLongExec(*jobs)) {
-    request =
-        co_await EncodeForwardedLongExec(&world_, origin, *key, std::move(scripts), &jobs->front());
+  if (IsLongExec(jobs)) {
+    request = co_await EncodeForwardedLongExec(&world_, origin, std::string(key),
+                                               std::move(scripts), &jobs.front());
     call.leads_until = world_.Now() + kProbeTimeout + kProbeAfter;  // nothing has probed it yet
   } else {
-    request = EncodeForwardedJobs(origin, *key, scripts, *jobs, world_.Now());
+    request = EncodeForwardedJobs(origin, key, scripts, jobs, world_.Now());
   }
   const runtime::TraceContext trace = runtime::TraceContextOf(co_await runtime::CurrentWaits());
   call.scope.Spawn(runtime::Traced(trace, call.CallLeader(status.leader, std::move(request))));
@@ -228,15 +241,15 @@ Task<RaftJobs::Submitted> RaftJobs::Forward(const std::string* key, const std::v
         heard_all && kv::RangeReader::AppliedTerm(keyspace->store()) > status.term;
     const bool only_leader_knows = std::ranges::any_of(
         call.receipts, [](const auto& receipt) { return receipt && receipt->empty(); });
-    const bool settled = term_over || call.receipts_end == jobs->size();
+    const bool settled = term_over || call.receipts_end == call.jobs.size();
     if (settled && (call.answered || (term_over && !only_leader_knows))) {
       co_return call.FromReceipts(call.receipts_end);
     }
     // A leader that still leads keeps the deadline itself, and extends it for large jobs.
     const bool waits = !call.answered && !term_over && world_.Now() < call.leads_until;
-    if ((call.answered && !heard_all) || (world_.Now() >= jobs->back().deadline && !waits)) {
+    if ((call.answered && !heard_all) || (world_.Now() >= jobs.back().deadline && !waits)) {
       if (!call.answered) call.failure = {ErrorCode::kTimedOut, Outcome::kUnknown, "at the leader"};
-      co_return call.FromReceipts(jobs->size());
+      co_return call.FromReceipts(call.jobs.size());
     }
     co_await call.changed.WaitUntil(world_.Now() + kProbeAfter);
   }
@@ -244,19 +257,22 @@ Task<RaftJobs::Submitted> RaftJobs::Forward(const std::string* key, const std::v
   co_return std::move(call.done);
 }
 
+Task<RaftJobs::Submitted> RaftJobs::ForwardIfFollowing(std::string_view key, std::span<Job> jobs) {
+  node::KvKeyspace* const keyspace = call_node ? keyspace_() : nullptr;
+  if (keyspace == nullptr || jobs.front().origin) co_return Submitted();
+  const node::ReplicaStatus status = keyspace->replica().status();
+  const bool follows = status.leader != NodeId() && status.leader != status.self;
+  if (!follows || !MayForward(jobs)) co_return Submitted();
+  for (Job& job : jobs) job.accesses.no_touch = job.accesses.no_touch && forwards_no_touch;
+  runtime::Waits* const waits = co_await runtime::CurrentWaits();
+  runtime::NoteWait(waits, runtime::Waits::For::kNode, world_.Now());
+  Submitted done = co_await Forward(key, jobs, keyspace);
+  runtime::NoteWait(waits, runtime::Waits::For::kNothing, world_.Now());
+  co_return done;
+}
+
 Task<RaftJobs::Submitted> RaftJobs::Submit(std::string key, std::vector<Job> jobs) {
-  Submitted done;
-  if (node::KvKeyspace* const keyspace = call_node ? keyspace_() : nullptr) {
-    const node::ReplicaStatus status = keyspace->replica().status();
-    const bool follows = status.leader != NodeId() && status.leader != status.self;
-    if (follows && !jobs.front().origin && MayForward(jobs)) {
-      for (Job& job : jobs) job.accesses.no_touch = job.accesses.no_touch && forwards_no_touch;
-      runtime::Waits* const waits = co_await runtime::CurrentWaits();
-      runtime::NoteWait(waits, runtime::Waits::For::kNode, world_.Now());
-      done = co_await Forward(&key, &jobs, keyspace);
-      runtime::NoteWait(waits, runtime::Waits::For::kNothing, world_.Now());
-    }
-  }
+  Submitted done = co_await ForwardIfFollowing(key, jobs);
   // Without a leader to ask, the guards of a transaction keep it correct wherever it is decided.
   jobs.erase(jobs.begin(), jobs.begin() + std::ssize(done.replies));
   if (std::ranges::any_of(jobs, [this](const Job& job) { return cache().AsksForAccesses(job); })) {
@@ -316,16 +332,45 @@ Task<std::string> RaftJobs::ServeForwarded(std::string encoded, RequestAccount m
     cache().Refresh();  // the policy decides how accesses count
     co_return co_await cache().reports().Serve(std::move(encoded));
   }
+  ForwardedReplies replies;
+  std::shared_ptr<Pipeline> pipeline = forwarded_pipelines_.Acquire();
+  std::optional<Job> whole;
+  if (encoded.size() <= kDecodedInlineBytesMax.value() && LogsEffects()) {
+    whole = DecodeForwardedPipeline(encoded, world_.Now(), pipeline);
+  }
+  if (whole) {
+    whole->memory = memory;
+    co_await RunPipeline(&*whole);
+    replies.items.reserve(pipeline->size());
+    for (std::size_t i = 0; i < pipeline->answered(); ++i) {
+      replies.items.push_back({.reply = std::string(pipeline->reply(i))});
+    }
+  }
+  const bool done = whole && pipeline->done();
+  whole.reset();
+  forwarded_pipelines_.Release(std::move(pipeline));
+  if (!done) {
+    const Status served =
+        co_await ServeForwardedJobs(std::move(encoded), std::move(memory), &replies);
+    // An error reply says that nothing has run. Otherwise the origin runs the jobs without an item.
+    if (!served && replies.items.empty()) co_return Encoded(served.error(), 2);
+  }
+  if (node::KvKeyspace* const keyspace = keyspace_())
+    replies.revision = keyspace->store().revision();
+  co_return EncodeForwardedReplies(replies);
+}
+
+Task<Status> RaftJobs::ServeForwardedJobs(std::string encoded, RequestAccount memory,
+                                          ForwardedReplies* replies) {
   std::optional<ForwardedJobs> request;
   if (encoded.size() <= kDecodedInlineBytesMax.value()) {
     request = DecodeForwardedJobs(std::exchange(encoded, {}), world_.Now());
   } else {
     request = co_await DecodeOffReactor(&world_, std::move(encoded));
   }
-  if (!request) co_return Encoded({ErrorCode::kMalformed, Outcome::kNotApplied, "jobs"}, 2);
-  if (request->jobs.front().origin->term != LeadingTerm()) {
-    co_return Encoded({ErrorCode::kNotLeader, Outcome::kNotApplied, {}}, 2);
-  }
+  if (!request) co_return Fail(ErrorCode::kMalformed, "jobs");
+  if (request->jobs.front().origin->term != LeadingTerm()) co_return Fail(ErrorCode::kNotLeader);
+  request->jobs.erase(request->jobs.begin(), request->jobs.begin() + std::ssize(replies->items));
   for (const std::string& text : request->scripts) {
     std::string ignored;
     Reply reply(ignored);
@@ -338,12 +383,10 @@ Task<std::string> RaftJobs::ServeForwarded(std::string encoded, RequestAccount m
     job.memory = memory;
   }
   Submitted done = co_await Submit(std::move(request->key), std::move(request->jobs));
-  node::KvKeyspace* const keyspace = keyspace_();
-  ForwardedReplies replies{.revision = keyspace != nullptr ? keyspace->store().revision() : 0};
   for (std::size_t i = 0; i < done.replies.size(); ++i) {
-    replies.items.push_back({std::move(done.replies[i]), !script_read[i] || *script_read[i]});
+    replies->items.push_back({std::move(done.replies[i]), !script_read[i] || *script_read[i]});
   }
-  co_return EncodeForwardedReplies(replies);
+  co_return Ok();
 }
 
 }  // namespace coterie::redis::ordered

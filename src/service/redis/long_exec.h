@@ -23,7 +23,7 @@ runtime::Task<std::string> EncodeLongExec(runtime::World* world, const Job* job)
 runtime::Task<bool> DecodeLongExec(runtime::World* world, std::string bytes, Job* job);
 
 /// Whether `jobs` is one EXEC for which EncodeForwardedJobs would take long.
-bool IsLongExec(const std::vector<Job>& jobs);
+bool IsLongExec(std::span<const Job> jobs);
 runtime::Task<std::string> EncodeForwardedLongExec(runtime::World* world, JobOrigin origin,
                                                    std::string key,
                                                    std::vector<std::string> scripts,

@@ -21,6 +21,14 @@ void Waiting::Account(Waits* request) const {
   request->Add(waits);
 }
 
+bool RaftJobs::Queue::Holds(std::size_t replies) const {
+  std::size_t due = 0;
+  return std::ranges::any_of(waiting, [&](const auto& one) {
+    due += one->job.reply_count();
+    return due >= replies;
+  });
+}
+
 Task<std::string> RaftJobs::Change(std::string key, Job job) {
   if (queues_.empty() && holds_.empty() && blind_.use_count() == 1) {
     auto blind = BlindSet(job);
@@ -34,7 +42,7 @@ Task<std::string> RaftJobs::Change(std::string key, Job job) {
   Waits* const waits = co_await runtime::CurrentWaits();
   runtime::NoteWait(waits, Waits::For::kQueue, world_.Now());
   waiting->waits.set_trace(runtime::TraceContextOf(waits));
-  Enqueue(key, {waiting});
+  Enqueue(key, std::span(&waiting, 1));
   std::string reply = co_await waiting->reply.Wait();
   waiting->Account(waits);
   co_return reply;
@@ -133,7 +141,7 @@ bool RaftJobs::IsApart(const std::string& key) {
   return false;
 }
 
-void RaftJobs::Enqueue(const std::string& key, const Group& group) {
+void RaftJobs::Enqueue(const std::string& key, std::span<const std::shared_ptr<Waiting>> group) {
   const std::string name = IsApart(key) ? key : std::string();
   const bool idle = !queues_.contains(name);
   Queue& queue = queues_[name];
@@ -156,7 +164,7 @@ Task<void> RaftJobs::AwaitReturning(const Queue* queue) {
     const std::size_t before = queue->waiting.size();
     co_await runtime::SleepUntil(world_.executor(), world_.Now());  // the next look at the sockets
     co_await runtime::Yield(world_.executor());                     // what they have is read
-    if (queue->waiting.size() == before || queue->waiting.size() >= kTogetherMax.value()) co_return;
+    if (queue->waiting.size() == before || queue->Holds(kTogetherMax.value())) co_return;
   }
 }
 
@@ -174,6 +182,7 @@ Task<void> RaftJobs::Drive(std::string name) {
     } else {
       group = TakeGroup(queue);
     }
+    ReturnPipelines(group);
     if (group.empty()) continue;
     co_await Answer(std::move(group), name);
     co_await AwaitReturning(&queue);
@@ -182,14 +191,12 @@ Task<void> RaftJobs::Drive(std::string name) {
 }
 
 RaftJobs::Group RaftJobs::TakeGroup(Queue& queue) {
-  Group group;
-  if (queue.waiting.size() <= kTogetherMax.value()) {
-    group.swap(queue.waiting);
-  } else {
-    const auto end = queue.waiting.begin() + static_cast<std::ptrdiff_t>(kTogetherMax.value());
-    group.assign(std::make_move_iterator(queue.waiting.begin()), std::make_move_iterator(end));
-    queue.waiting.erase(queue.waiting.begin(), end);
+  auto end = queue.waiting.begin();
+  for (std::size_t due = 0; end != queue.waiting.end() && due < kTogetherMax.value(); ++end) {
+    due += (*end)->job.reply_count();
   }
+  Group group(std::make_move_iterator(queue.waiting.begin()), std::make_move_iterator(end));
+  queue.waiting.erase(queue.waiting.begin(), end);
   DropStale(group);
   return group;
 }

@@ -38,16 +38,52 @@ Error NoReplica() {
   return {ErrorCode::kNotReplica, Outcome::kNotApplied, "the keyspace has no replica here"};
 }
 
+void Run(View& view, const Command& command, Words words, int protocol, std::string& out) {
+  Reply reply(out, protocol);
+  const Handler handler = HandlerOf(command.id);
+  if (handler == nullptr) return reply.Error(RefusalOf(command, kKv, ""));
+  const Call call{view, command, words, reply};
+  if (!command.AcceptsWords(words.size())) return call.WrongArity();
+  handler(call);
+  if (view.objects() != nullptr) TellChanges(*view.objects(), command, words);
+  if (view.cache() != nullptr) view.cache()->NoteCommand(*view.objects(), command, words);
+}
+
 void Run(View& view, const QueuedCommand& queued, int protocol, std::string& out) {
   const std::vector<std::string_view> words(queued.words.begin(), queued.words.end());
-  Reply reply(out, protocol);
-  const Handler handler = HandlerOf(queued.command->id);
-  if (handler == nullptr) return reply.Error(RefusalOf(*queued.command, kKv, ""));
-  const Call call{view, *queued.command, words, reply};
-  if (!queued.command->AcceptsWords(words.size())) return call.WrongArity();
-  handler(call);
-  if (view.objects() != nullptr) TellChanges(*view.objects(), *queued.command, words);
-  if (view.cache() != nullptr) view.cache()->NoteCommand(*view.objects(), *queued.command, words);
+  Run(view, *queued.command, words, protocol, out);
+}
+
+/// Whether the batch of `objects` has room for another command, with `times` its usual budget.
+bool BatchHasRoom(Objects& objects, std::size_t times) {
+  const KvTransaction& kv = objects.kv();
+  return kv.visited() < times * RaftJobs::kTogetherVisitedMax.value() &&
+         kv.operations() < times * RaftJobs::kTogetherOperationsMax.value() &&
+         kv.bytes() < times * RaftJobs::kTogetherBytesMax.value() && !kv.error() &&
+         !objects.uncounted;
+}
+
+/// Runs at least one command of the job's pipeline.
+void RunPipelined(Objects& objects, const Job& job) {
+  constexpr std::size_t kBudgets = 2;  // a cut costs its connection another commit
+  Pipeline& pipeline = *job.pipeline;
+  std::string& out = pipeline.out();
+  pipeline.TruncateReplies(job.first_command);  // those of an earlier attempt
+  do {
+    const Command& command = pipeline.command(pipeline.answered());
+    const Words words = pipeline.words(pipeline.answered());
+    if (objects.out_of_memory() && AddsData(command, words)) {
+      Reply(out, job.protocol).Error(kOutOfMemory);
+    } else {
+      Run(objects, command, words, job.protocol, out);
+    }
+    pipeline.EndReply();
+  } while (!pipeline.done() && out.size() <= kUnrefusedBytes && BatchHasRoom(objects, kBudgets));
+  if (ExceedsReplyLimit(out)) objects.Refuse(ReplyTooLarge());
+}
+
+std::size_t ReplyBytesOf(const Job& job, const std::string& reply) {
+  return job.pipeline ? job.pipeline->out().size() : reply.size();
 }
 
 /// The reply to a job that a full database refuses; "": it may run.
@@ -120,6 +156,10 @@ std::string RunCommands(Objects& objects, const Job& job) {
   kv.interruptible = true;
   if (kv.may_grow && job.commands.size() > kTransactionOperationsMax) kv.Outgrow();
   try {
+    if (job.pipeline) {
+      RunPipelined(objects, job);
+      out = kPipelineRan;
+    }
     if (job.work) {
       job.work(objects);
       Reply(out, job.protocol).Ok();
@@ -223,16 +263,15 @@ std::string RaftJobs::Execute(Objects& objects, const Job& job) {
 std::vector<std::string> RaftJobs::ExecuteSome(Objects& objects, const Jobs& jobs,
                                                std::size_t max) {
   std::vector<std::string> replies;
+  replies.reserve(std::min(jobs.size(), max));
   std::size_t reply_bytes = 0;
   KvTransaction& kv = objects.kv();
   for (const Job* job : jobs) {
-    const bool full = replies.size() == max || kv.visited() >= kTogetherVisitedMax.value() ||
-                      kv.operations() >= kTogetherOperationsMax.value() ||
-                      std::max(kv.bytes(), reply_bytes) >= kTogetherBytesMax.value();
-    if ((full || kv.error() || objects.uncounted) && !replies.empty()) break;
+    const bool full = replies.size() == max || reply_bytes >= kTogetherBytesMax.value();
+    if ((full || !BatchHasRoom(objects, 1)) && !replies.empty()) break;
     kv.BeginJob(replies.size());
     replies.push_back(Execute(objects, *job));
-    reply_bytes += replies.back().size();
+    reply_bytes += ReplyBytesOf(*job, replies.back());
   }
   return replies;
 }
@@ -242,7 +281,7 @@ bool RaftJobs::ReserveReplies(const Jobs& jobs, Happened& happened,
                               std::vector<WorkingMemory>& held) {
   for (std::size_t i = 0; i < happened.replies.size(); ++i) {
     const Job& job = *jobs[i];
-    const std::size_t bytes = happened.replies[i].size();
+    const std::size_t bytes = ReplyBytesOf(job, happened.replies[i]);
     if (bytes <= runtime::kSmallAccountBytes / 4) continue;
     const bool after_many = job.pipeline_bytes && *job.pipeline_bytes > kUnrefusedBytes;
     const Status reserved =

@@ -6,6 +6,7 @@
 #include <memory>
 #include <optional>
 #include <set>
+#include <span>
 #include <string>
 #include <string_view>
 #include <utility>
@@ -32,11 +33,13 @@
 #include "service/redis/expiry_passes.h"
 #include "service/redis/history.h"
 #include "service/redis/key_reservations.h"
+#include "service/redis/pipeline.h"
 #include "service/redis/waiting.h"
 
 namespace coterie::redis::ordered {
 
 class Cache;
+struct ForwardedReplies;
 
 struct QueuedCommand {
   const Command* command = nullptr;
@@ -89,7 +92,14 @@ struct Job {
   mutable JobAccesses accesses = {};
   KeyHold hold = KeyHold::kNone;
   Claimant claimant = {};
+  /// Has the commands instead of `commands`, from `first_command` on, and takes their replies. They
+  /// are valid only once the job's own reply is kPipelineRan.
+  std::shared_ptr<Pipeline> pipeline = {};
+  std::size_t first_command = 0;
+
+  std::size_t reply_count() const;
 };
+inline constexpr std::string_view kPipelineRan = "+";
 
 /// A job that stands in a line, and whoever waits for its reply.
 struct Waiting {
@@ -189,6 +199,9 @@ class RaftJobs {
   };
   /// ChangeInOrder at the leader. Runs here what the leader is known not to have run.
   runtime::Task<Submitted> Submit(std::string key, std::vector<Job> jobs);
+  /// Answers the first commands, at the leader. Those without a reply have not happened, and are
+  /// for Submit. Returns Submitted::revision.
+  runtime::Task<kv::Revision> SubmitPipeline(std::shared_ptr<Pipeline> pipeline);
   /// Runs an encoded ForwardedJobs and returns an encoded ForwardedReplies.
   runtime::Task<std::string> ServeForwarded(std::string request, RequestAccount memory);
 
@@ -240,6 +253,8 @@ class RaftJobs {
   friend class PipelineReads;
   using Group = std::vector<std::shared_ptr<Waiting>>;
   struct Queue {
+    /// Whether at least so many replies are due.
+    bool Holds(std::size_t replies) const;
     Group waiting;
   };
 
@@ -307,7 +322,7 @@ class RaftJobs {
   runtime::Task<bool> AwaitHolds(std::string key, const std::vector<Job>* jobs);
   bool HasElements(std::string_view key, const WantedElements& wanted);
   bool IsApart(const std::string& key);
-  void Enqueue(const std::string& key, const Group& group);
+  void Enqueue(const std::string& key, std::span<const std::shared_ptr<Waiting>> group);
   runtime::Task<void> Drive(std::string name);
   runtime::Task<void> AwaitReturning(const Queue* queue);
   /// The next jobs that may go together, without those that are late or abandoned.
@@ -319,6 +334,12 @@ class RaftJobs {
   /// its way. If `large` and no other is running, it runs as one.
   void Park(Group& group, std::size_t from, const std::string& queue, bool large);
   runtime::Task<void> RunParked(Group line, bool large);
+
+  // pipeline_jobs.cc
+  /// SubmitPipeline on this node.
+  runtime::Task<void> RunPipeline(const Job* job);
+  /// Takes the pipelines out of a group that needs guards, and tells them that they have not run.
+  static void ReturnPipelines(Group& group);
 
   // effects.cc
   struct Batch;
@@ -353,14 +374,18 @@ class RaftJobs {
   // leader_jobs.cc
   struct Forwarding;
   /// The replies of the first jobs; the others have not happened and never will.
-  runtime::Task<Submitted> Forward(const std::string* key, const std::vector<Job>* jobs,
+  runtime::Task<Submitted> ForwardIfFollowing(std::string_view key, std::span<Job> jobs);
+  runtime::Task<Submitted> Forward(std::string_view key, std::span<const Job> jobs,
                                    node::KvKeyspace* keyspace);
+  /// Runs the jobs of a request that have no item in `replies` yet. Errors: it has run none.
+  runtime::Task<Status> ServeForwardedJobs(std::string encoded, RequestAccount memory,
+                                           ForwardedReplies* replies);
   /// Runs submitted jobs on this node, behind reservations and holds, and appends their replies.
   runtime::Task<void> RunSubmitted(std::string key, std::vector<Job> jobs,
                                    std::vector<std::string>* replies);
   runtime::Task<void> ProbeLeader(Forwarding* forwarding);
   /// Keeps the scripts of `jobs` here too, and returns the texts that the leader may lack.
-  std::vector<std::string> ScriptsForLeader(const std::vector<Job>& jobs, Term term);
+  std::vector<std::string> ScriptsForLeader(std::span<const Job> jobs, Term term);
   void OnReceipt(std::string_view receipt, kv::Revision revision);
   /// The term in which this node leads; 0: it does not.
   Term LeadingTerm() const;
@@ -438,6 +463,7 @@ class RaftJobs {
   std::shared_ptr<kv::ReceiptListener> receipts_;
   std::set<std::string> sent_scripts_;  // to the leader of sent_scripts_term_
   Term sent_scripts_term_;
+  PipelinePool forwarded_pipelines_;
   std::shared_ptr<Cache> cache_;
   runtime::Scope scope_;
 };

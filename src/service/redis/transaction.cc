@@ -171,7 +171,7 @@ std::string EncodeExec(const std::vector<QueuedCommand>& commands,
   return out;
 }
 
-bool IsLongExec(const std::vector<Job>& jobs) {
+bool IsLongExec(std::span<const Job> jobs) {
   return jobs.size() == 1 && jobs.front().commands.size() > kEncodedInStep.value();
 }
 

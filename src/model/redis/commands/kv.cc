@@ -102,7 +102,7 @@ void KvTransaction::WriteAll() {
   if (lock_holder != nullptr) Block();
 }
 
-bool KvTransaction::Locks(const std::string& record) const {
+bool KvTransaction::Locks(std::string_view record) const {
   if (locks_all_ || requires_unchanged()) return true;
   const auto found = buffer_.find(record);
   return found != buffer_.end() && found->second.guard.has_value();
@@ -155,14 +155,19 @@ void KvTransaction::Charge(std::size_t bytes) {
 }
 
 /// Commands come back to the same few records, and all begin alike.
-KvTransaction::Buffered& KvTransaction::At(const std::string& record) {
+KvTransaction::Buffered& KvTransaction::At(std::string_view record) {
   Charge(record.size());  // each time: a key may be long, and named with each of many elements
-  auto& recent = recent_[std::hash<std::string>()(record) % recent_.size()];
-  if (recent == nullptr || recent->first != record) recent = &*buffer_.try_emplace(record).first;
+  auto& recent = recent_[std::hash<std::string_view>()(record) % recent_.size()];
+  if (recent == nullptr || recent->first != record) {
+    auto at = buffer_.lower_bound(record);
+    if (at == buffer_.end() || at->first != record)
+      at = buffer_.emplace_hint(at, record, Buffered());
+    recent = &*at;
+  }
   return recent->second;
 }
 
-KvTransaction::Buffered& KvTransaction::Load(const std::string& record) {
+KvTransaction::Buffered& KvTransaction::Load(std::string_view record) {
   Buffered& buffered = At(record);
   if (buffered.known) return buffered;
   buffered.known = true;
@@ -189,17 +194,17 @@ std::optional<KvTransaction::Found> KvTransaction::FoundIn(const Buffered& buffe
   return Found{*buffered.value, buffered.written ? 0 : buffered.revision};
 }
 
-std::optional<KvTransaction::Found> KvTransaction::Peek(const std::string& record) {
+std::optional<KvTransaction::Found> KvTransaction::Peek(std::string_view record) {
   return FoundIn(Load(record));
 }
 
-std::optional<KvTransaction::Found> KvTransaction::Get(const std::string& record) {
+std::optional<KvTransaction::Found> KvTransaction::Get(std::string_view record) {
   Buffered& buffered = Load(record);
   Guard(buffered, buffered.revision);
   return FoundIn(buffered);
 }
 
-std::int64_t KvTransaction::Revision(const std::string& record) {
+std::int64_t KvTransaction::Revision(std::string_view record) {
   Buffered& buffered = Load(record);
   Guard(buffered, buffered.revision);
   if (COT_ORDERED_MUTANT(kWatchTheStore)) return buffered.revision;
@@ -207,7 +212,7 @@ std::int64_t KvTransaction::Revision(const std::string& record) {
   return Erased(record) ? 0 : buffered.revision;
 }
 
-std::int64_t KvTransaction::LastChange(const std::string& record) {
+std::int64_t KvTransaction::LastChange(std::string_view record) {
   const auto found = buffer_.find(record);
   if (found != buffer_.end() && found->second.written) return kWrittenHere;
   const auto revision = records_.LastChange(record);
@@ -232,7 +237,7 @@ std::set<std::size_t> KvTransaction::Overtaken() const {
   return jobs;
 }
 
-void KvTransaction::Write(const std::string& record, Buffered& buffered,
+void KvTransaction::Write(std::string_view record, Buffered& buffered,
                           std::optional<std::string> value) {
   if (lock_holder != nullptr && lock_holder->Locks(record)) Block();
   largest_record_ = std::max(largest_record_, record.size() + (value ? value->size() : 0));
@@ -247,11 +252,11 @@ void KvTransaction::Write(const std::string& record, Buffered& buffered,
   buffered.value = std::move(value);
 }
 
-void KvTransaction::Put(const std::string& record, std::string value) {
+void KvTransaction::Put(std::string_view record, std::string value) {
   Write(record, At(record), std::move(value));
 }
 
-void KvTransaction::PutNew(const std::string& record, std::string value) {
+void KvTransaction::PutNew(std::string_view record, std::string value) {
   if (!records_.redis_model() || !IsOfRedisModel(record)) {
     return Write(record, may_be_mini ? Load(record) : At(record), std::move(value));
   }
@@ -261,8 +266,20 @@ void KvTransaction::PutNew(const std::string& record, std::string value) {
   Write(record, buffered, std::move(value));
 }
 
+void KvTransaction::Splice(std::string_view record, std::size_t offset, std::size_t erased,
+                           std::string_view inserted) {
+  const auto found = Peek(record);
+  if (!found || offset > found->value.size() || erased > found->value.size() - offset) {
+    return Note(Fail(ErrorCode::kCorruptState, "a packed record is shorter than its key says"));
+  }
+  Buffered& buffered = At(record);
+  if (buffered.written) bytes_ -= buffered.value->size();
+  buffered.value->replace(offset, erased, inserted);
+  Write(record, buffered, std::exchange(buffered.value, std::nullopt));
+}
+
 // What came and went within the transaction stays as a deletion of nothing: who watches it is told.
-void KvTransaction::Erase(const std::string& record) {
+void KvTransaction::Erase(std::string_view record) {
   Buffered& buffered = At(record);
   const bool absent = buffered.known && buffered.revision == 0;
   if (!absent || buffered.written) Write(record, buffered, std::nullopt);

@@ -78,7 +78,7 @@ class KvTransaction {
   bool outgrown() const { return may_grow && (outgrown_ || (!error_ && !Fits())); }
   bool blocked() const { return blocked_; }
   /// Whether a write of `record` would keep this transaction from committing.
-  bool Locks(const std::string& record) const;
+  bool Locks(std::string_view record) const;
   void LockAll() { locks_all_ = true; }
   /// It erases records that no guard covers: if large, it commits only if nothing has changed.
   void RequireUnchanged() { requires_unchanged_ = true; }
@@ -94,15 +94,19 @@ class KvTransaction {
     std::int64_t mod_revision = 0;  ///< 0: written by this transaction
   };
   /// What `record` holds. The transaction will not commit if the record changes before.
-  std::optional<Found> Get(const std::string& record);
+  std::optional<Found> Get(std::string_view record);
   /// The same without the promise: for records that change only together with one that was read by
   /// Get.
-  std::optional<Found> Peek(const std::string& record);
-  void Put(const std::string& record, std::string value);
+  std::optional<Found> Peek(std::string_view record);
+  void Put(std::string_view record, std::string value);
   /// The same for one that is not there, so that no replica has to look. That is taken on trust in
   /// the deadline index and under a generated identity, and checked for any other record.
-  void PutNew(const std::string& record, std::string value);
-  void Erase(const std::string& record);
+  void PutNew(std::string_view record, std::string value);
+  /// Replaces `erased` bytes from `offset` on. It is a write even if it changes no byte. The record
+  /// must exist and have those bytes, or the transaction fails.
+  void Splice(std::string_view record, std::size_t offset, std::size_t erased,
+              std::string_view inserted);
+  void Erase(std::string_view record);
   void Erase(const KeyRange& range);
   /// Erases the stored records of `range`, but keeps what this transaction has written there.
   void EraseStored(const KeyRange& range);
@@ -111,10 +115,10 @@ class KvTransaction {
   /// The record's revision as it would be if everything up to now had happened: 0 if it is absent,
   /// kWrittenHere if this transaction wrote it, else the store's; with the promise.
   static constexpr std::int64_t kWrittenHere = -1;
-  std::int64_t Revision(const std::string& record);
+  std::int64_t Revision(std::string_view record);
   /// The revision of the last change of a record in the store, its removal included; see
   /// kv::Store::LastChange. No promise.
-  std::int64_t LastChange(const std::string& record);
+  std::int64_t LastChange(std::string_view record);
 
   struct Entry {
     std::string record;
@@ -124,6 +128,9 @@ class KvTransaction {
   /// The first `max` (0: all) records of `range` in order, or the last ones, the last one first;
   /// like Peek.
   std::vector<Entry> Scan(const KeyRange& range, std::size_t max, From from = From::kFirst);
+  /// The same without the values, which are neither copied nor charged.
+  std::vector<std::string> ScanNames(const KeyRange& range, std::size_t max,
+                                     From from = From::kFirst);
   std::size_t Count(const KeyRange& range);
   /// What this transaction has done to a range: records that it wrote or erased, and how many more
   /// there are through it. nullopt: it has erased whole ranges.
@@ -197,27 +204,28 @@ class KvTransaction {
   static bool IsOpen(const KeyRange& range) {
     return range.end.size() == 1 && range.end.front() == '\0';
   }
-  static bool Contains(const KeyRange& range, const std::string& record) {
+  static bool Contains(const KeyRange& range, std::string_view record) {
     return record >= range.begin && (IsOpen(range) || record < range.end);
   }
   std::size_t compares() const { return guards_ + passed_.size(); }
   /// Reads stored records in order until `visit` answers false, after about `max` (0: all).
   template <class Visit>
   void Pass(const KeyRange& range, From from, std::size_t max, Visit visit);
+  std::vector<Entry> ScanEntries(const KeyRange& range, std::size_t max, From from, bool values);
   void Note(Status read);
-  Buffered& At(const std::string& record);
-  Buffered& Load(const std::string& record);
+  Buffered& At(std::string_view record);
+  Buffered& Load(std::string_view record);
   static std::optional<Found> FoundIn(const Buffered& buffered);
   /// The transaction will not commit unless the record is at `revision`.
   void Guard(Buffered& buffered, std::int64_t revision);
-  void Write(const std::string& record, Buffered& buffered, std::optional<std::string> value);
+  void Write(std::string_view record, Buffered& buffered, std::optional<std::string> value);
   std::string EncodeItems(bool with_guards) const;
   std::string EncodeMini() const;
   void ChargeLarge(std::size_t bytes);
   void ReserveCharged();
   void Block();
   bool erases_ranges() const { return !erased_.ranges().empty(); }
-  bool Erased(const std::string& record) const { return erased_.Contains(record); }
+  bool Erased(std::string_view record) const { return erased_.Contains(record); }
   bool ErasesAll(const KeyRange& range) const;
   bool ErasesSome(const KeyRange& range) const;
 

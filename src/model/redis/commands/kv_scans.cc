@@ -34,10 +34,11 @@ void KvTransaction::Pass(const KeyRange& range, From from, std::size_t max, Visi
 /// meanwhile that it has only read.
 class KvTransaction::Written {
  public:
-  Written(Buffer& buffer, const KeyRange& range, From from)
+  Written(Buffer& buffer, const KeyRange& range, From from, bool values)
       : first_(buffer.lower_bound(range.begin)),
         last_(IsOpen(range) ? buffer.end() : buffer.lower_bound(range.end)),
-        from_(from) {}
+        from_(from),
+        values_(values) {}
   /// Appends the next ones to `out`, which may hold `max` (0: any number), up to `record` (nullopt:
   /// all). Whether that is one of them.
   bool Take(std::optional<std::string_view> record, std::size_t max, std::vector<Entry>& out) {
@@ -46,7 +47,9 @@ class KvTransaction::Written {
       const auto at = forwards ? first_ : std::prev(last_);
       const int order = record ? at->first.compare(*record) : 0;
       if (forwards ? order > 0 : order < 0) return false;
-      if (at->second.written && at->second.value) out.push_back({at->first, *at->second.value});
+      if (at->second.written && at->second.value) {
+        out.push_back({at->first, values_ ? *at->second.value : std::string()});
+      }
       forwards ? ++first_ : --last_;
       if (record && order == 0) return at->second.written;
     }
@@ -56,13 +59,28 @@ class KvTransaction::Written {
  private:
   Buffer::iterator first_, last_;
   const From from_;
+  const bool values_;
 };
 
 std::vector<KvTransaction::Entry> KvTransaction::Scan(const KeyRange& range, std::size_t max,
                                                       From from) {
+  return ScanEntries(range, max, from, /*values=*/true);
+}
+
+std::vector<std::string> KvTransaction::ScanNames(const KeyRange& range, std::size_t max,
+                                                  From from) {
+  std::vector<Entry> entries = ScanEntries(range, max, from, /*values=*/false);
+  std::vector<std::string> names;
+  names.reserve(entries.size());
+  for (Entry& entry : entries) names.push_back(std::move(entry.record));
+  return names;
+}
+
+std::vector<KvTransaction::Entry> KvTransaction::ScanEntries(const KeyRange& range, std::size_t max,
+                                                             From from, bool values) {
   std::vector<Entry> out;
   if (!IsOpen(range) && range.end <= range.begin) return out;
-  Written written(buffer_, range, from);
+  Written written(buffer_, range, from, values);
   // Otherwise each pop of a batch would step over all that it and the batches in flight have
   // popped.
   const bool forwards = from == From::kFirst;
@@ -80,6 +98,7 @@ std::vector<KvTransaction::Entry> KvTransaction::Scan(const KeyRange& range, std
     all_written = all_written && overwritten;
     if (max != 0 && out.size() == max) return false;
     if (overwritten) return true;
+    if (!values) value = {};
     Charge(kRecordOverheadBytes + record.size() + value.size());
     Entry entry{std::string(record), std::string(value)};
     if (!Erased(entry.record)) out.push_back(std::move(entry));
@@ -97,7 +116,7 @@ std::size_t KvTransaction::Count(const KeyRange& range) {
        !written && at != buffer_.end() && Contains(range, at->first); ++at) {
     written = at->second.written;
   }
-  if (written) return Scan(range, 0).size();
+  if (written) return ScanEntries(range, 0, From::kFirst, /*values=*/false).size();
   std::size_t count = 0;
   Pass(range, From::kFirst, 0, [&](auto, auto) {
     ++count;

@@ -31,6 +31,10 @@ enum class Mutant {
   kLayoutUnguarded,  ///< a write in the shared layout commits after its key was converted
   kKeepStrayExpiry,  ///< the conversion leaves the expiry record of a key that no longer exists
   kIgnoreInFlight,   ///< a batch reads the store without the writes of the batches before it
+  /// A batch is answered as soon as it is proposed.
+  kReplyBeforeCommit,
+  /// A batch without writes is answered at once, although it has read uncommitted ones.
+  kReplyToUncommittedRead,
 };
 inline Mutant active_mutant = Mutant::kNone;
 }  // namespace coterie::redis::ordered
