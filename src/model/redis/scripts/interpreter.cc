@@ -9,6 +9,7 @@
 #include "base/assert.h"
 #include "model/redis/scripts/machine.h"
 #include "model/redis/scripts/script_text.h"
+#include "model/redis/scripts/string_table.h"
 
 namespace coterie::redis::scripts {
 
@@ -81,7 +82,7 @@ int CompileText(lua_State* lua) {
 Interpreter::Interpreter(std::function<Instant()> now) : state_(std::make_unique<State>()) {
   state_->machine.now = std::move(now);
   state_->lua = lua_newstate(Allocate, &state_->machine);
-  COT_ASSERT(state_->lua != nullptr);
+  COT_ASSERT(state_->lua != nullptr && HasExpectedLayout(state_->lua));
   lua_atpanic(state_->lua, Panic);
   COT_ASSERT(lua_cpcall(state_->lua, Furnish, nullptr) == 0);
 }
