@@ -46,6 +46,14 @@ runtime::Task<void> Discard(runtime::Stream* stream, Discarding* state) {
   state->ended.NotifyAll();
 }
 
+/// Whether the commands of `keyspace` reserve memory for their replies on this node.
+bool ReservesReplies(const node::Directory& directory, const placement::Keyspace* keyspace) {
+  return keyspace != nullptr && KindOf(keyspace->promise) == kKv &&
+         std::ranges::all_of(keyspace->shards, [&](const placement::Shard& shard) {
+           return directory.IsOpen(*keyspace, shard);
+         });
+}
+
 }  // namespace
 
 std::size_t Connection::HeldOutputBytes() const {
@@ -83,7 +91,12 @@ void Connection::LimitReply(const Command& command, std::string& out, std::size_
   if (!ExceedsReplyLimit(out)) {
     const std::size_t beside = before + bytes - out_.size();
     if (ReserveOutput(beside)) return;
-    if (!read) return output_memory_.Resize(HeldOutputBytes() + beside);  // it has taken effect
+    // A write has taken effect. A read may have waited for its memory, and the next in line may
+    // have taken that while the reply came here.
+    const bool first = before <= kUnrefusedBytes && !account_.large();
+    if (!read || (first && ReservesReplies(door_.directory, context_.keyspace))) {
+      return output_memory_.Resize(HeldOutputBytes() + beside);
+    }
   }
   const Error error = ExceedsReplyLimit(out)
                           ? ReplyTooLarge(read ? Outcome::kNotApplied : Outcome::kUnknown)

@@ -5,8 +5,10 @@
 #include "base/knob.h"
 #include "model/kv/command_codec.h"
 #include "model/kv/redis_model.h"
+#include "model/redis/reply/reply_limits.h"
 #include "model/redis/reply/text.h"
 #include "service/redis/raft.h"
+#include "service/redis/scan_attempts.h"
 #include "storage/nonblocking_read.h"
 
 namespace coterie::redis::ordered {
@@ -15,8 +17,6 @@ namespace {
 using runtime::Task;
 
 constexpr Knob kRecordsPerStep{"redis.scan_step", 1000};
-/// How often it begins anew when its revision was compacted meanwhile.
-constexpr int kScansMax = 3;
 
 }  // namespace
 
@@ -39,6 +39,7 @@ Task<Status> RaftJobs::VisitAll(
       return keyspace->store().VisitSome(range.begin, range.end, progress, kRecordsPerStep.value(),
                                          each);
     });
+    if (ExceedsReplyLimit(*reply)) co_return std::unexpected(ReplyTooLarge());
     COT_CO_TRY(memory->Reserve(reply->capacity()));
     if (attempts.missed()) {
       co_await attempts.Fetch();
@@ -116,36 +117,46 @@ Task<Status> RaftJobs::FindAll(kv::Revision revision, int protocol, Instant dead
 
 Task<std::string> RaftJobs::AllKeys(std::optional<std::string> pattern, int protocol,
                                     Instant deadline, RequestAccount account) {
-  WorkingMemory memory(world_, std::move(account));
-  for (int scans = 1;; ++scans) {
-    node::KvKeyspace* keyspace = keyspace_();
-    const Error absent{ErrorCode::kNotReplica, Outcome::kNotApplied,
-                       "the keyspace has no replica here"};
-    if (keyspace == nullptr) co_return Encoded(absent, protocol);
-    const Status passed = co_await keyspace->replica().ReadBarrier(deadline);
-    if (!passed) co_return Encoded(passed.error(), protocol);
-    keyspace = keyspace_();
-    if (keyspace == nullptr) co_return Encoded(absent, protocol);
-    AllFound found{.pattern = pattern};
-    const kv::Revision revision = keyspace->store().revision();
-    const kv::RecordTotals* const totals = pattern ? nullptr : kv::TotalsOf(keyspace->store());
-    Status visited = Ok();
-    if (totals != nullptr) {
-      found.count = static_cast<std::size_t>(totals->keys());
-    } else {
-      visited = co_await FindAll(revision, protocol, deadline, &memory, &found);
+  const auto absent = [protocol] {
+    return Encoded(
+        {ErrorCode::kNotReplica, Outcome::kNotApplied, "the keyspace has no replica here"},
+        protocol);
+  };
+  const Duration timeout = deadline - world_.Now();
+  ScanAttempts scans(world_, std::move(account), long_scans_, memory_line_);
+  AllFound found{.pattern = pattern};
+  for (;;) {
+    if (keyspace_() == nullptr) co_return absent();
+    Status ready = co_await keyspace_()->replica().ReadBarrier(world_.Now() + timeout);
+    if (!ready) co_return Encoded(ready.error(), protocol);
+    if (keyspace_() == nullptr) co_return absent();
+    const kv::RecordTotals* const totals = kv::TotalsOf(keyspace_()->store());
+    const std::size_t keys =
+        totals != nullptr ? static_cast<std::size_t>(totals->keys()) : SIZE_MAX;
+    if (totals != nullptr && !pattern) {
+      found.count = keys;
+      break;
     }
-    if (!visited && visited.error().code == ErrorCode::kCompacted && scans < kScansMax) continue;
-    if (!visited) co_return Encoded(visited.error(), protocol);
-    std::string out;
-    if (pattern) {
-      Reply(out, protocol).Array(found.count);
-      out += found.encoded;
-    } else {
-      Reply(out, protocol).Integer(static_cast<std::int64_t>(found.count));
-    }
-    co_return out;
+    const kv::Revision confirmed = keyspace_()->store().revision();
+    ready = co_await scans.AwaitTurn(keys);
+    if (!ready) co_return Encoded(ready.error(), protocol);
+    if (keyspace_() == nullptr || keyspace_()->store().revision() < confirmed) co_return absent();
+    const Status visited = co_await FindAll(keyspace_()->store().revision(), protocol,
+                                            scans.deadline, &scans.memory, &found);
+    if (visited) break;
+    std::string().swap(found.encoded);
+    found = {.pattern = pattern};
+    ready = co_await scans.AwaitRetry(visited.error());
+    if (!ready) co_return Encoded(ready.error(), protocol);
   }
+  std::string head;
+  if (pattern) {
+    Reply(head, protocol).Array(found.count);
+  } else {
+    Reply(head, protocol).Integer(static_cast<std::int64_t>(found.count));
+  }
+  found.encoded.insert(0, head);
+  co_return std::move(found.encoded);
 }
 
 Task<void> RaftJobs::CompactHistory() {

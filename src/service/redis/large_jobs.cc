@@ -1,86 +1,57 @@
 // Jobs that are too large for one turn or one log entry. One at a time runs in slices on a
-// snapshot, and commits as a staged transaction. Other jobs go on meanwhile, unless they write a
-// record that it has read; while it commits, all writes wait.
+// snapshot. Other jobs go on meanwhile, unless they write a record that it has read. If it still
+// holds many writes at its end, it commits as a staged transaction, for which all writes wait.
 #include <algorithm>
-#include <map>
 #include <utility>
 
 #include "base/knob.h"
-#include "model/kv/snapshot.h"
 #include "model/kv/staged_txn.h"
 #include "model/redis/commands/sliced_run.h"
 #include "service/redis/forwarded_jobs.h"
+#include "service/redis/log_prewriter.h"
 #include "service/redis/raft.h"
+#include "service/redis/snapshot_records.h"
 
 namespace coterie::redis::ordered {
 namespace {
 
 using runtime::Task;
 
-constexpr Knob kSnapshotStep{"redis.snapshot_step", 512};
+/// Of a large job that commits with one log entry.
+constexpr Knob kUnstagedOperationsMax{"redis.unstaged_operations", kTransactionOperationsMax, 4};
 constexpr int kLargeTriesMax = 4;
 constexpr Duration kStagedEntryTimeout = 30s;
 /// For a job that has spent its timeout waiting for other large jobs.
 constexpr Duration kMemoryWaitMin = 1s;
 
-/// Calls its visitors only between two reads of the store, so that they may suspend the fiber.
-class SnapshotRecords final : public Records {
- public:
-  explicit SnapshotRecords(const kv::Store& store)
-      : snapshot_(store), redis_model_(kv::HasRedisModel(store)) {
-    if (const kv::RecordTotals* const totals = kv::TotalsOf(store)) totals_ = *totals;
-  }
-
-  Status VisitRange(std::string_view begin, std::string_view end, std::size_t max,
-                    const Visit& visit) const override {
-    return VisitAll({.begin = std::string(begin), .end = std::string(end)}, max, visit);
-  }
-  Status VisitBackwards(std::string_view begin, std::string_view end, std::size_t max,
-                        const Visit& visit) const override {
-    return VisitAll({.begin = std::string(begin), .end = std::string(end), .backwards = true}, max,
-                    visit);
-  }
-  Result<kv::Revision> LastChange(std::string_view record) const override {
-    return snapshot_.LastChange(record);
-  }
-  kv::Revision revision() const override { return snapshot_.revision(); }
-  bool redis_model() const override { return redis_model_; }
-  const kv::RecordTotals* totals() const override { return totals_ ? &*totals_ : nullptr; }
-  const SampleIndex* IndexOf(const KeyRange& range, std::optional<std::size_t>,
-                             bool stale) const override {
-    if (stale) return nullptr;
-    SampleIndex& index = indexes_[range.begin];
-    if (!index.complete) {
-      const auto append = [&](std::string_view record, std::string_view, kv::Revision) {
-        index.Append(record.substr(range.begin.size()));
-        return true;
-      };
-      index.complete = VisitRange(range.begin, range.end, 0, append).has_value();
+/// Such a request holds memory, perhaps in an account on another reactor.
+bool HasLargeRequest(const Job& job) {
+  std::size_t bytes = 0;
+  for (const QueuedCommand& queued : job.commands) {
+    for (const std::string& word : queued.words) {
+      bytes += kRequestCopies * (sizeof word + word.size());
+      if (bytes > runtime::kSmallAccountBytes) return true;
     }
-    return index.complete ? &index : nullptr;
   }
+  return false;
+}
 
-  const KvTransaction* reader = nullptr;
-
- private:
-  Status VisitAll(kv::Snapshot::Range range, std::size_t max, const Visit& visit) const {
-    const std::size_t step_max = kSnapshotStep.value();
-    std::size_t step = max == 0 ? step_max : std::min(max, step_max);
-    for (; !range.done; step = std::min(2 * step, step_max)) {
-      COT_ASSIGN(const auto entries, snapshot_.ReadSome(range, step));
-      for (const kv::Snapshot::Entry& entry : entries) {
-        if (!visit(entry.key, entry.value, entry.mod_revision)) return Ok();
-      }
-      reader->Tick();
-    }
-    return Ok();
+/// The transaction as one minitransaction. nullopt: it has to be staged.
+std::optional<std::string> EncodeUnstaged(KvTransaction& kv, const Job& job,
+                                          const std::string& reply) {
+  if (!kv.records().redis_model() || kv.requires_unchanged() ||
+      kv.operations() > kUnstagedOperationsMax.value() || kv.bytes() > kTransactionBytesMax) {
+    return std::nullopt;
   }
-
-  const kv::Snapshot snapshot_;
-  const bool redis_model_;
-  std::optional<kv::RecordTotals> totals_;
-  mutable std::map<std::string, SampleIndex> indexes_;
-};
+  const Job* const alone = &job;
+  const std::string receipt = EncodeReceipt({&alone, 1}, {&reply, 1});
+  kv.options = OptionsFor(kv.options, job, receipt);
+  kv.may_be_mini = true;
+  Result<std::string> command = kv.Encode();
+  kv.options.receipt = {};
+  if (!command || command->size() > kLargeRecordBytesMax) return std::nullopt;  // by long guards
+  return std::move(*command);
+}
 
 /// Whether the entry was accepted.
 Task<Result<bool>> ProposeStaged(node::KvKeyspace* keyspace, std::string command, Instant now) {
@@ -120,58 +91,66 @@ struct RaftJobs::LargeAttempt {
   kv::StagedTxnBuilder builder;
   std::shared_ptr<Objects> objects;
   std::optional<SlicedRun> run;
+  std::optional<LogPrewriter> prewriter;
+  std::optional<std::string> unstaged;  ///< its commit; else `builder` has that
 };
 
 Task<std::string> RaftJobs::RunLarge(const Job* job) {
   struct Running {
-    RaftJobs& owner;
+    explicit Running(RaftJobs& the_owner) : owner(the_owner) { owner.large_running_ = true; }
+    Running(const Running&) = delete;
     ~Running() {
       owner.large_running_ = false;
       owner.large_ended_.NotifyAll();
     }
-  } const running{*this};
-  large_running_ = true;
+    RaftJobs& owner;
+  };
+  std::optional<Running> running(std::in_place, *this);
   const Instant deadline = world_.Now() + kLargeTimeout;
   const bool writes =
       job->work || std::ranges::any_of(job->commands, [](const QueuedCommand& queued) {
         return MayChange(*queued.command);
       });
   WorkingMemory memory(world_, job->memory);
-  const Instant memory_deadline = std::max(job->deadline, world_.Now() + kMemoryWaitMin);
-  std::size_t refused_bytes = 0;
-  for (int tries = 0; tries < kLargeTriesMax; ++tries) {
-    const bool conflicted = tries > 0 && refused_bytes == 0;
-    if (refused_bytes != 0) {
-      // It cannot wait with what it has read, so it starts again with room for twice as much.
-      const Status admitted =
-          co_await memory.Await(2 * std::exchange(refused_bytes, 0), memory_deadline);
+  const Instant memory_deadline =
+      HasLargeRequest(*job) ? std::max(job->deadline, world_.Now() + kMemoryWaitMin) : deadline;
+  bool prewrites = writes && !revisions_recur;
+  for (int conflicts = 0; conflicts < kLargeTriesMax;) {
+    if (memory.refused()) {
+      running.reset();  // the jobs behind it may hold the memory that it waits for
+      const Status admitted = co_await memory.AwaitTurn(&memory_line_, memory_deadline);
       if (!admitted) co_return FailureReply(*job, admitted.error());
+      while (large_running_) co_await large_ended_.Wait();
+      running.emplace(*this);
     }
     node::KvKeyspace* const keyspace = keyspace_();
     if (keyspace == nullptr) {
       co_return FailureReply(*job, {ErrorCode::kNotReplica, Outcome::kNotApplied, {}});
     }
     LargeAttempt attempt(*this, keyspace->store(), deadline);
-    attempt.objects->kv().reserve = [&memory, &refused_bytes](std::size_t bytes) {
-      Status reserved = memory.Reserve(bytes);
-      if (!reserved) refused_bytes = bytes;
-      return reserved;
-    };
+    attempt.objects->kv().reserve = [&memory](std::size_t bytes) { return memory.Reserve(bytes); };
+    if (prewrites && attempt.objects->leading_term != Term()) {
+      attempt.objects->prewriter = &attempt.prewriter.emplace(world_, keyspace_, history_,
+                                                              attempt.records, *attempt.objects);
+    }
     if (writes) lock_holder_ = &attempt.objects->kv();
     // A record was written between the snapshot and its first read. That cannot happen again.
-    if (conflicted) attempt.objects->kv().LockAll();
+    if (conflicts > 0) attempt.objects->kv().LockAll();
     auto reply = co_await TryLarge(job, &attempt);
     lock_holder_ = nullptr;
-    if (attempt.objects->kv().operations() > kTransactionOperationsMax) {
+    const KvTransaction& kv = attempt.objects->kv();
+    if (kv.requires_unchanged()) prewrites = false;
+    if (kv.operations() + kv.visited() > kTransactionOperationsMax) {
       // Freeing millions of records takes longer than a turn may.
       std::function<void()> free = [objects = std::move(attempt.objects)]() mutable {
         objects.reset();
       };
       co_await world_.Offload(std::move(free));
     }
-    if (!reply && refused_bytes != 0 && tries + 1 < kLargeTriesMax) continue;
+    if (!reply && memory.refused()) continue;
     if (!reply) co_return FailureReply(*job, reply.error());
     if (*reply) co_return std::move(**reply);
+    ++conflicts;
   }
   co_return FailureReply(*job, {ErrorCode::kContended, Outcome::kNotApplied, {}});
 }
@@ -184,11 +163,18 @@ Task<Result<std::optional<std::string>>> RaftJobs::TryLarge(const Job* job, Larg
     reply = Execute(objects, *job);
     // A script's reply need not come from records.
     if (reply.size() > 2 * kv.charged_bytes()) kv.Charge(reply.size() / kRequestCopies);
-    if (!kv.error() && kv.changed()) kv.Stage(attempt->builder);
+    if (kv.error() || !kv.changed()) return;
+    attempt->unstaged = EncodeUnstaged(kv, *job, reply);
+    if (!attempt->unstaged) kv.Stage(attempt->builder);
   };
   co_await attempt->run->Run(std::move(work), attempt->deadline);
   if (!objects.overdue.empty()) {
     COT_CO_TRY(co_await RemoveExpired(std::move(objects.overdue), attempt->deadline));
+    co_return std::nullopt;
+  }
+  // Its own prewrites are changes too.
+  const std::optional<LogPrewriter>& prewriter = attempt->prewriter;
+  if (prewriter && (prewriter->lost() || (prewriter->used() && kv.requires_unchanged()))) {
     co_return std::nullopt;
   }
   if (kv.error()) co_return std::unexpected(*kv.error());
@@ -207,6 +193,16 @@ Task<Result<std::optional<std::string>>> RaftJobs::TryLarge(const Job* job, Larg
 
 Task<Result<bool>> RaftJobs::CommitLarge(const Job* job, LargeAttempt* attempt) {
   KvTransaction& kv = attempt->objects->kv();
+  if (attempt->unstaged) {
+    node::KvKeyspace* const keyspace = keyspace_();
+    if (keyspace == nullptr) co_return Fail(ErrorCode::kNotReplica, "the keyspace has just moved");
+    COT_CO_ASSIGN(const auto answer,
+                  co_await keyspace->replica().Propose(std::move(*attempt->unstaged),
+                                                       world_.Now() + kStagedEntryTimeout));
+    COT_CO_ASSIGN(const bool happened, Succeeded(*answer));
+    if (happened) NoteWriters(*answer, {job}, 1);
+    co_return happened;
+  }
   for (std::string& stage : attempt->builder.TakeStages()) {
     auto staged = co_await ProposeStaged(keyspace_(), std::move(stage), world_.Now());
     if (!staged) staged.error().outcome = Outcome::kNotApplied;

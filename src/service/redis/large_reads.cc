@@ -4,8 +4,8 @@
 #include <utility>
 
 #include "base/knob.h"
-#include "model/redis/reply/reply_limits.h"
 #include "service/redis/raft.h"
+#include "service/redis/scan_attempts.h"
 
 namespace coterie::redis::ordered {
 namespace {
@@ -14,8 +14,6 @@ using runtime::Task;
 
 /// Smaller ones are read in one turn.
 constexpr Knob kLarge{"redis.large_read", 2'000};
-/// How often it begins anew when its revision was compacted meanwhile.
-constexpr int kScansMax = 3;
 
 /// What a command answers that is about all elements of its key.
 struct Whole {
@@ -92,24 +90,32 @@ bool RaftJobs::ReadsMuch(const Job& job) {
 Task<std::optional<std::string>> RaftJobs::ReadInSteps(const Job* job) {
   const Whole whole = *WholeOf(*job);
   const std::string& key = job->commands.front().words[1];
-  for (int scans = 0; scans < kScansMax; ++scans) {
-    const Status ready = co_await reads_.Await(job->need, job->deadline);
+  const Duration timeout = job->deadline - world_.Now();
+  ScanAttempts scans(world_, job->memory, long_scans_, memory_line_);
+  while (keyspace_() != nullptr) {
+    const std::int64_t size = Objects(keyspace_()->store(), surroundings()).Glance(key).count;
+    // Without a leader, the first barrier keeps reads from timing out one after the other.
+    Status ready = Ok();
+    if (scans.MustQueue(size)) {
+      ready = co_await reads_.Await(job->need, world_.Now() + timeout);
+      if (ready) ready = co_await scans.AwaitTurn(size);
+    }
+    if (ready) ready = co_await reads_.Await(job->need, world_.Now() + timeout);
     if (!ready) co_return Encoded(ready.error(), job->protocol);
     std::set<std::string> keys = {key};
-    const Status removed = co_await RemoveExpired(std::move(keys), job->deadline);
+    const Status removed = co_await RemoveExpired(std::move(keys), world_.Now() + timeout);
     if (!removed) co_return Encoded(removed.error(), job->protocol);
     if (!ReadsMuch(*job)) co_return std::nullopt;
     const kv::Store& store = keyspace_()->store();
     const kv::Revision revision = store.revision();
     const Identity owner = AccessCollection(store, surroundings(), *job);
     if (job->shown != nullptr) *job->shown = static_cast<std::uint64_t>(revision);
-    WorkingMemory memory(world_, job->memory);
     std::string body;
     Reply elements(body, job->protocol);
     std::size_t count = 0;
     const bool sorted = whole.type == ObjectType::kSortedSet;
     const Status visited = co_await VisitAll(
-        sorted ? Scores(owner) : Elements(owner), revision, job->deadline, &memory, &body,
+        sorted ? Scores(owner) : Elements(owner), revision, scans.deadline, &scans.memory, &body,
         [&](std::string_view record, std::string_view value) {
           const std::string_view name = sorted ? std::string_view() : ElementOf(owner, record);
           const bool list = whole.type == ObjectType::kList;
@@ -119,9 +125,12 @@ Task<std::optional<std::string>> RaftJobs::ReadInSteps(const Job* job) {
           if (whole.names) elements.Bulk(name);
           if (whole.values) elements.Bulk(value);
         });
-    if (!visited && visited.error().code == ErrorCode::kCompacted) continue;
-    if (!visited) co_return Encoded(visited.error(), job->protocol);
-    if (ExceedsReplyLimit(body)) co_return Encoded(ReplyTooLarge(), job->protocol);
+    if (!visited) {
+      std::string().swap(body);
+      ready = co_await scans.AwaitRetry(visited.error());
+      if (!ready) co_return Encoded(ready.error(), job->protocol);
+      continue;
+    }
     std::string out;
     Reply reply(out, job->protocol);
     ReplyHead(reply, whole, count);

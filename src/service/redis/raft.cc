@@ -289,7 +289,9 @@ bool RaftJobs::ReserveReplies(const Jobs& jobs, Happened& happened,
     if (reserved) continue;
     happened.replies.resize(i + 1);
     happened.replies[i] = Encoded(reserved.error(), job.protocol);
-    happened.outcome = Happened::kRefused;
+    // As a large job it waits for memory. A blocked client might leave meanwhile.
+    const bool waits = large_jobs && !after_many && !job.awaited && held.back().MayWait();
+    happened.outcome = waits ? Happened::kLarge : Happened::kRefused;
     return false;
   }
   return true;
@@ -461,8 +463,10 @@ Task<Result<std::vector<std::string>>> RaftJobs::Decide(Jobs jobs, bool barrier,
 Task<std::string> RaftJobs::Read(Job job) {
   if (cache().AsksForAccesses(job)) co_await cache().reports().Collect();
   if (ReadsMuch(job)) {
+    const Instant began = world_.Now();
     auto reply = co_await ReadInSteps(&job);
     if (reply) co_return std::move(*reply);
+    job.deadline += world_.Now() - began;
   }
   Jobs jobs = {&job};
   auto replies = co_await Decide(std::move(jobs), true, job.deadline);
@@ -540,7 +544,11 @@ Task<std::vector<std::string>> RaftJobs::ReadInOrder(std::vector<Job> jobs) {
     if (replies.RefuseIfFull()) continue;
     const std::size_t first = replies.size();
     if (ReadsMuch(jobs[first])) {
+      const Instant began = world_.Now();
       auto reply = co_await ReadInSteps(&jobs[first]);
+      if (!reply || !reply->starts_with('-')) {
+        for (Job& job : jobs) job.deadline += world_.Now() - began;
+      }
       if (reply) replies.Add(std::move(*reply));
       if (reply) continue;
     }

@@ -24,6 +24,7 @@
 #include "node/route/log_reads.h"
 #include "runtime/jobs.h"
 #include "runtime/scope.h"
+#include "runtime/semaphore.h"
 #include "runtime/sync.h"
 #include "runtime/task.h"
 #include "runtime/waits.h"
@@ -409,7 +410,7 @@ class RaftJobs {
   runtime::Task<Result<Happened>> TryOnce(const Jobs* jobs, std::size_t max, bool fresh,
                                           Instant deadline);
   static std::vector<std::string> ExecuteSome(Objects& objects, const Jobs& jobs, std::size_t max);
-  /// Reserves the large ones of `happened.replies`. False: it is kRefused now.
+  /// Reserves the large ones of `happened.replies`. False: it is kRefused or kLarge now.
   bool ReserveReplies(const Jobs& jobs, Happened& happened, std::vector<WorkingMemory>& held);
   static std::string Execute(Objects& objects, const Job& job);
   /// How what `objects`, a view of `store`, does may be told to the log.
@@ -458,8 +459,10 @@ class RaftJobs {
   bool large_running_ = false;
   const KvTransaction* lock_holder_ = nullptr;  // of the large job, if that may write
   runtime::Notification large_ended_;
-  std::map<std::uint64_t, Forwarding*> forwardings_;  // by request
-  NodeId self_;                                       // known once a job was forwarded
+  runtime::Semaphore long_scans_{world_.executor(), 1};   // see ScanAttempts
+  runtime::Semaphore memory_line_{world_.executor(), 1};  // see WorkingMemory::AwaitTurn
+  std::map<std::uint64_t, Forwarding*> forwardings_;      // by request
+  NodeId self_;                                           // known once a job was forwarded
   std::shared_ptr<kv::ReceiptListener> receipts_;
   std::set<std::string> sent_scripts_;  // to the leader of sent_scripts_term_
   Term sent_scripts_term_;

@@ -116,7 +116,16 @@ Task<std::string> RangeJobs::AllKeys(std::optional<std::string> pattern, int pro
   const auto body = [&](RangeTransaction& transaction) {
     return FindAll(&transaction, &pattern, now_ms, &memory, &found);
   };
-  const auto at = co_await Transact(body, deadline);
+  const Duration timeout = deadline - world_.Now();
+  const Instant waits_until = world_.Now() + RaftJobs::kLargeTimeout;
+  auto at = co_await Transact(body, deadline);
+  while (!at && memory.refused()) {
+    found = {};
+    const Status admitted = co_await memory.AwaitTurn(nullptr, waits_until);
+    if (!admitted) co_return Encoded(admitted.error(), protocol);
+    deadline = world_.Now() + timeout;
+    at = co_await Transact(body, deadline);
+  }
   if (!at) co_return Encoded(at.error(), protocol);
   std::string out;
   Reply reply(out, protocol);

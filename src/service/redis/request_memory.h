@@ -12,6 +12,7 @@
 #include "model/redis/reply/reply.h"
 #include "model/redis/reply/reply_limits.h"
 #include "runtime/memory_budget.h"
+#include "runtime/semaphore.h"
 #include "runtime/task.h"
 
 namespace coterie::redis {
@@ -51,7 +52,10 @@ class WorkingMemory {
   Status Reserve(std::size_t bytes) {
     if (bytes <= kUnrefusedBytes || bytes <= held_.bytes()) return Ok();
     Open();
-    if (!of_.exempt && !held_.TryGrow(bytes - held_.bytes())) return held_.Refuse();
+    if (!of_.exempt && !held_.TryGrow(bytes - held_.bytes())) {
+      refused_bytes_ = bytes;
+      return held_.Refuse();
+    }
     held_.Resize(bytes);
     return Ok();
   }
@@ -61,12 +65,14 @@ class WorkingMemory {
     Open();
     held_.Resize(bytes);
   }
-  /// Releases all, and waits for `bytes`.
-  runtime::Task<Status> Await(std::size_t bytes, Instant deadline) {
-    Open();
-    held_.Resize(0);
-    return held_.Grow(bytes, deadline);
-  }
+  /// Whether Reserve has failed since the last AwaitTurn.
+  bool refused() const { return refused_bytes_ != 0; }
+  /// False while its account holds much: two such requests could wait for each other.
+  bool MayWait() const { return !open_ || !of_.account->large(); }
+  /// For a command that was refused(), has dropped what it read, and will start again. Releases all
+  /// and waits for twice as much. It first waits for the head of `line`, if that is not null, and
+  /// stays there until it is destroyed. Error kOverloaded (not applied).
+  runtime::Task<Status> AwaitTurn(runtime::Semaphore* line, Instant deadline);
   /// Adds a reply to those that it holds. Without memory for it, one that has changed nothing
   /// (`read`) is replaced with the error.
   void Keep(std::string& reply, bool read, int protocol) {
@@ -90,6 +96,8 @@ class WorkingMemory {
   RequestAccount of_;
   runtime::Reservation held_;
   std::size_t reply_bytes_ = 0;
+  std::size_t refused_bytes_ = 0;
+  runtime::Semaphore::Permit turn_{nullptr, {0}};
   bool open_ = false;
 };
 

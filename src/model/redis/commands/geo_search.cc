@@ -274,12 +274,11 @@ void GeoSearch(const Call& call) {
   if (request->there) found = Search(call, *request);
   Order(*request, found);
   if (!request->store) return ReplyFound(call, *request, found);
-  call.view.Remove(*request->store);
-  for (const Found& one : found) {
-    call.objects().PutScore(*request->store, one.member,
-                            request->store_distances ? one.distance / request->unit : one.score);
-  }
-  call.reply.Integer(std::ssize(found));
+  call.StoreMembers(*request->store, ObjectType::kSortedSet, [&](const KeyView::MemberSink& add) {
+    for (const Found& one : found) {
+      add(one.member, request->store_distances ? one.distance / request->unit : one.score);
+    }
+  });
 }
 
 }  // namespace

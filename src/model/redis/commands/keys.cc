@@ -64,7 +64,7 @@ void Copy(View& view, std::string_view from, std::string_view to) {
     return view.PutString(to, std::string(view.BytesOf(from)), object.expires_at_ms);
   }
   view.Remove(to);
-  CopyCollection(*view.objects(), from, to);
+  if (!view.objects()->PrewriteCopy(from, to)) CopyCollection(*view.objects(), from, to);
   if (object.expires_at_ms != 0) view.SetExpiry(to, object.expires_at_ms);
 }
 

@@ -155,6 +155,17 @@ class KvTransaction {
   /// themselves.
   void Charge(std::size_t bytes);
   std::size_t charged_bytes() const { return charged_bytes_; }
+  struct Charges {
+    std::size_t small = 0, other = 0;
+  };
+  Charges charges() const { return {small_charged_bytes_, charged_bytes_}; }
+  /// For memory that a command has freed. Only a large transaction gets it back, because the
+  /// charges of any other also bound its time.
+  void Refund(Charges freed) {
+    if (!large()) return;
+    small_charged_bytes_ -= freed.small;
+    charged_bytes_ -= freed.other;
+  }
   /// Counts the heap of a large transaction's interpreter. Never throws.
   void ChargeScript(std::size_t bytes);
   /// Several jobs share it: what is read first from now on is read for this one.

@@ -19,6 +19,7 @@
 
 namespace coterie::redis::ordered {
 
+class Prewriter;
 struct JobAccesses;
 
 /// Without its identity and its expiry. A header that cannot be read gives a foreign object.
@@ -131,6 +132,17 @@ class Objects final : public View {
   /// The same for an array (`array.h`).
   void PutArray(std::string_view key, std::int64_t count);
 
+  // large_results.cc
+  MemberPages ReadByName(std::string_view key, ObjectType type) override;
+  MemberPages ReadWithin(std::string_view key, const SortedRange& range) override;
+  void Hold(std::size_t bytes) override;
+  void Tick() override { kv_.Tick(); }
+  std::optional<std::int64_t> StoreMembers(std::string_view key, ObjectType type,
+                                           const MemberProducer& produce) override;
+  /// Copies a collection without its deadline. False: it is small, or cannot be prewritten.
+  bool PrewriteCopy(std::string_view from, std::string_view to);
+  Prewriter* prewriter = nullptr;  ///< null: the transaction holds all its writes
+
   // The keyspace as a whole.
   /// Up to `max` keys greater than `after` (nullopt: from the first on), in order; expired ones are
   /// left out, `next` is where to go on, nullopt at the end. Nothing guards it.
@@ -224,6 +236,10 @@ class Objects final : public View {
   void ChunkIfLong(std::string_view key, Object& object);
   /// Before each change of a string.
   void ForgetString(std::string_view key);
+
+  // large_results.cc
+  /// Replaces `key` with the collection that `prewriter` has got.
+  void AdoptPrewritten(std::string_view key, const Object& object);
 
   // key_conversion.cc
   void ConvertKey(const std::string& key);

@@ -28,6 +28,16 @@ SlicedRun::SlicedRun(runtime::World& world, KvTransaction& kv) : world_(world), 
 void SlicedRun::Tick() {
   if (fiber_ == nullptr) return;
   if (++slice_ticks_ < kSliceTicksMax && world_.BootNow() - slice_began_ < kSliceTime) return;
+  Suspend();
+}
+
+void SlicedRun::Await(runtime::Task<Status> task) {
+  awaited_.emplace(std::move(task));
+  Suspend();
+  awaited_.reset();
+}
+
+void SlicedRun::Suspend() {
   if (!fiber_->Suspend()) kv_.Refuse({ErrorCode::kStopped, Outcome::kNotApplied, {}});
 }
 
@@ -67,6 +77,11 @@ runtime::Task<void> SlicedRun::Run(std::function<void()> work, Instant deadline)
     const Duration cpu = world_.Usage().cpu - cpu_before;
     const double share = cpu < wall ? static_cast<double>(cpu.count()) / wall.count() : 1.0;
     script_clock_ += std::chrono::duration_cast<Duration>(slice_script_time_ * share);
+    if (awaited_) {
+      runtime::Task<Status> task = std::move(*awaited_);
+      Status done = co_await std::move(task);
+      if (!done) kv_.Refuse(std::move(done.error()));
+    }
     // A timer fires only after the sockets were looked at.
     co_await runtime::SleepUntil(world_.executor(), world_.Now());
     if (world_.Now() >= deadline) {

@@ -33,6 +33,10 @@ class SlicedRun {
   /// error, which ends its commands.
   runtime::Task<void> Run(std::function<void()> work, Instant deadline);
 
+  /// Called by the work: suspends it until `task` has run. A failure becomes the transaction's
+  /// error.
+  void Await(runtime::Task<Status> task);
+
   /// For the scripts of this run; the node's shared interpreter must never be suspended. Its clock
   /// counts CPU time, without that of the commands which a script calls.
   scripts::Interpreter& interpreter();
@@ -40,11 +44,13 @@ class SlicedRun {
 
  private:
   void Tick();
+  void Suspend();
   void CountScriptTime();
 
   runtime::World& world_;
   KvTransaction& kv_;
   runtime::Fiber* fiber_ = nullptr;
+  std::optional<runtime::Task<Status>> awaited_;
   std::optional<scripts::Interpreter> interpreter_;
   Instant slice_began_{};
   std::uint32_t slice_ticks_ = 0;

@@ -41,7 +41,5 @@ std::optional<StringOptions> ParseStringOptions(const KeyCall& call, std::size_t
 
 /// As ZRANGE answers: members, each with its score (in RESP3 as pairs) if asked.
 void ReplyMembers(Reply& reply, const std::vector<Scored>& members, bool with_scores);
-/// As ZRANGESTORE does: words[1] holds these members and nothing else; answers how many.
-void StoreMembers(const KeyCall& call, const std::vector<Scored>& members);
 
 }  // namespace coterie::redis::types

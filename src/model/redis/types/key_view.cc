@@ -34,6 +34,35 @@ std::string_view ToText(ObjectType type) {
 
 void KeyView::RefuseType(std::string_view, Reply& reply) { reply.WrongType(); }
 
+std::vector<Scored> KeyView::CollectMembers(const MemberProducer& produce) {
+  std::vector<Scored> members;
+  produce([&](std::string_view member, double score) {
+    Hold(sizeof(Scored) + member.size());
+    members.push_back({std::string(member), score});
+  });
+  return members;
+}
+
+void KeyView::AddMembers(std::string_view key, ObjectType type, std::span<const Scored> members) {
+  for (const Scored& one : members) {
+    if (type == ObjectType::kSet) {
+      AddMember(key, one.member);
+    } else {
+      SetScore(key, one.member, one.score);
+    }
+  }
+}
+
+std::optional<std::int64_t> KeyView::StoreMembers(std::string_view key, ObjectType type,
+                                                  const MemberProducer& produce) {
+  const std::vector<Scored> members = CollectMembers(produce);
+  const bool changed = Change(key, [&] {
+    Delete(key);
+    AddMembers(key, type, members);
+  });
+  return changed ? std::optional(std::ssize(members)) : std::nullopt;
+}
+
 void KeyCall::WrongArity() const {
   reply.Error(fmt::format("ERR wrong number of arguments for '{}' command", command.name));
 }

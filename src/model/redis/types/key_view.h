@@ -102,6 +102,29 @@ class KeyView {
   virtual Result<std::int64_t> AddToField(std::string_view key, std::string_view field,
                                           std::int64_t amount) = 0;
   virtual double AddToScore(std::string_view key, std::string_view member, double amount) = 0;
+
+  // Results of any size.
+  /// Returns the next members, and none at the end. The key must not change meanwhile.
+  using MemberPages = std::function<std::vector<Scored>()>;
+  /// A set or sorted set in the order of its members' bytes. Null: use Visit.
+  virtual MemberPages ReadByName(std::string_view /*key*/, ObjectType /*type*/) { return nullptr; }
+  /// Within, in pages. Null: use Within.
+  virtual MemberPages ReadWithin(std::string_view /*key*/, const SortedRange&) { return nullptr; }
+  /// Counts memory in which a command keeps something of a page after it has read the next.
+  virtual void Hold(std::size_t /*bytes*/) {}
+  /// For long loops that read and write nothing.
+  virtual void Tick() {}
+  using MemberSink = std::function<void(std::string_view member, double score)>;
+  /// Gives each member to the sink once. It may read any key, and writes none.
+  using MemberProducer = std::function<void(const MemberSink&)>;
+  /// Replaces `key` with a set or sorted set as one Change, and returns its size. nullopt: the
+  /// Change was refused.
+  virtual std::optional<std::int64_t> StoreMembers(std::string_view key, ObjectType type,
+                                                   const MemberProducer& produce);
+  std::vector<Scored> CollectMembers(const MemberProducer& produce);
+
+ protected:
+  void AddMembers(std::string_view key, ObjectType type, std::span<const Scored> members);
 };
 
 /// One command on a KeyView.
@@ -124,6 +147,11 @@ struct KeyCall {
     if (held == ObjectType::kNone || held == type) return true;
     keys.RefuseType(key, reply);
     return false;
+  }
+  /// KeyView::StoreMembers, with the reply.
+  void StoreMembers(std::string_view key, ObjectType type,
+                    const KeyView::MemberProducer& produce) const {
+    if (const auto size = keys.StoreMembers(key, type, produce)) reply.Integer(*size);
   }
   /// KeyView::Change of words[1]. By reference: a std::function that owns `make` would allocate.
   template <class Make>

@@ -1,65 +1,35 @@
 // Unions, intersections and differences of sets.
 #include <algorithm>
 #include <iterator>
-#include <set>
-#include <string>
+#include <vector>
 
 #include "model/redis/reply/text.h"
 #include "model/redis/types/commands.h"
+#include "model/redis/types/member_merge.h"
 
 namespace coterie::redis::types {
 namespace {
 
 using Sets = std::span<const std::string_view>;
-using Members = std::vector<std::string>;
 
 bool ExpectSets(const KeyCall& call, Sets sets) {
   return std::ranges::all_of(
       sets, [&](std::string_view key) { return call.Expect(key, ObjectType::kSet); });
 }
 
-Members Union(KeyView& keys, Sets sets) {
-  std::set<std::string, std::less<>> all;
+std::vector<MergeSource> SourcesOf(KeyView& keys, Sets sets) {
+  std::vector<MergeSource> sources;
+  sources.reserve(sets.size());
   for (const std::string_view key : sets) {
-    keys.Visit(key, ObjectType::kSet, [&](const KeyView::Element& member) {
-      all.emplace(member.name);
-      return true;
-    });
+    sources.push_back({.key = key, .size = keys.SizeOf(key, ObjectType::kSet)});
   }
-  return {all.begin(), all.end()};
+  return sources;
 }
 
-/// At most `max` (0: all).
-Members Intersection(KeyView& keys, Sets sets, std::int64_t max) {
-  const std::string_view smallest = *std::ranges::min_element(
-      sets, {}, [&](std::string_view key) { return keys.SizeOf(key, ObjectType::kSet); });
-  Members found;
-  keys.Visit(smallest, ObjectType::kSet, [&](const KeyView::Element& member) {
-    const bool everywhere = std::ranges::all_of(sets, [&](std::string_view key) {
-      return key == smallest || keys.HasMember(key, member.name);
-    });
-    if (everywhere) found.emplace_back(member.name);
-    return max == 0 || std::ssize(found) < max;
-  });
-  return found;
-}
-
-// With several other sets, each costs at most its own size.
-Members Difference(KeyView& keys, Sets sets) {
-  Members first = Union(keys, sets.first(1));
-  std::set<std::string, std::less<>> left(std::make_move_iterator(first.begin()),
-                                          std::make_move_iterator(first.end()));
-  for (const std::string_view key : sets.subspan(1)) {
-    if (sets.size() == 2 || keys.SizeOf(key, ObjectType::kSet) >= std::ssize(left)) {
-      std::erase_if(left, [&](const std::string& member) { return keys.HasMember(key, member); });
-      continue;
-    }
-    keys.Visit(key, ObjectType::kSet, [&left](const KeyView::Element& member) {
-      if (const auto found = left.find(member.name); found != left.end()) left.erase(found);
-      return true;
-    });
-  }
-  return {left.begin(), left.end()};
+void IntersectSets(KeyView& keys, Sets sets, std::int64_t limit, const MergeVisitor& visit) {
+  std::vector<MergeSource> sources = SourcesOf(keys, sets);
+  std::iter_swap(sources.begin(), std::ranges::min_element(sources, {}, &MergeSource::size));
+  VisitIntersection(keys, sources, limit, visit);
 }
 
 void SCombine(const KeyCall& call) {
@@ -67,20 +37,23 @@ void SCombine(const KeyCall& call) {
   const bool stores = (call.command.flags & kWrite) != 0;
   const Sets sets = call.words.subspan(stores ? 2 : 1);
   if (!ExpectSets(call, sets)) return;
-  const Members members =
-      id == CommandId::kSunion || id == CommandId::kSunionstore ? Union(call.keys, sets)
-      : id == CommandId::kSdiff || id == CommandId::kSdiffstore ? Difference(call.keys, sets)
-                                                                : Intersection(call.keys, sets, 0);
-  if (!stores) {
-    call.reply.Set(members.size());
-    for (const std::string& member : members) call.reply.Bulk(member);
-    return;
-  }
-  const auto make = [&] {
-    call.keys.Delete(call[1]);
-    for (const std::string& member : members) call.keys.AddMember(call[1], member);
+  const auto produce = [&](const KeyView::MemberSink& add) {
+    const auto visit = [&add](std::string_view member, auto) { add(member, 1); };
+    if (id == CommandId::kSunion || id == CommandId::kSunionstore) {
+      VisitUnion(call.keys, SourcesOf(call.keys, sets), visit);
+    } else if (id == CommandId::kSdiff || id == CommandId::kSdiffstore) {
+      VisitDifference(call.keys, SourcesOf(call.keys, sets), visit);
+    } else {
+      IntersectSets(call.keys, sets, 0, visit);
+    }
   };
-  if (call.Change(make)) call.reply.Integer(std::ssize(members));
+  if (stores) return call.StoreMembers(call[1], ObjectType::kSet, produce);
+  const std::vector<Scored> members = call.keys.CollectMembers(produce);
+  call.reply.Set(members.size());
+  for (const Scored& one : members) {
+    call.keys.Tick();
+    call.reply.Bulk(one.member);
+  }
 }
 
 void SInterCard(const KeyCall& call) {
@@ -97,7 +70,10 @@ void SInterCard(const KeyCall& call) {
     if (!number || *number < 0) return call.reply.Error("ERR LIMIT can't be negative");
     limit = *number;
   }
-  if (ExpectSets(call, sets)) call.reply.Integer(std::ssize(Intersection(call.keys, sets, limit)));
+  if (!ExpectSets(call, sets)) return;
+  std::int64_t found = 0;
+  IntersectSets(call.keys, sets, limit, [&found](auto, auto) { ++found; });
+  call.reply.Integer(found);
 }
 
 }  // namespace

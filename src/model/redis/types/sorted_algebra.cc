@@ -4,7 +4,6 @@
 
 #include <algorithm>
 #include <cmath>
-#include <map>
 #include <optional>
 #include <string>
 #include <tuple>
@@ -13,26 +12,18 @@
 
 #include "model/redis/reply/text.h"
 #include "model/redis/types/commands.h"
+#include "model/redis/types/member_merge.h"
 
 namespace coterie::redis::types {
 namespace {
 
 enum class Operation : std::uint8_t { kUnion, kIntersection, kDifference };
 enum class Aggregate : std::uint8_t { kSum, kLeast, kGreatest, kCount };
-using Scores = std::map<std::string, double, std::less<>>;
-
-struct Source {
-  std::string_view key;
-  ObjectType type = ObjectType::kNone;
-  std::int64_t size = 0;
-  std::size_t index = 0;
-  double weight = 1;
-};
 
 struct Request {
   Operation operation = Operation::kUnion;
   bool stores = false, counts = false;
-  std::vector<Source> sources;
+  std::vector<MergeSource> sources;
   Aggregate aggregate = Aggregate::kSum;
   bool with_scores = false;
   std::int64_t limit = 0;  ///< 0: none
@@ -80,7 +71,7 @@ bool ParseSources(const KeyCall& call, std::size_t& i, Request& request) {
 }
 
 bool ParseWeights(const KeyCall& call, std::size_t i, Request& request) {
-  for (Source& source : request.sources) {
+  for (MergeSource& source : request.sources) {
     const auto weight = ParseDouble(call[i++]);
     if (!weight) return call.reply.Error("ERR weight value is not a float"), false;
     source.weight = *weight;
@@ -141,88 +132,55 @@ double Join(Aggregate aggregate, double a, double b) {
 }
 
 /// What a member with `score` in `source` contributes. COUNT adds up the weights alone.
-double Contribution(Aggregate aggregate, const Source& source, double score) {
+double Contribution(Aggregate aggregate, const MergeSource& source, double score) {
   return aggregate == Aggregate::kCount ? source.weight : source.weight * score;
 }
 
-double Weigh(Aggregate aggregate, const Source& source, double score) {
+double Weigh(Aggregate aggregate, const MergeSource& source, double score) {
   const double weighed = Contribution(aggregate, source, score);
   return std::isnan(weighed) ? 0 : weighed;
 }
 
-Scores ScoresOf(const KeyCall& call, const Source& source) {
-  Scores out;
-  call.keys.Visit(source.key, source.type, [&](const KeyView::Element& member) {
-    out.emplace(member.name, member.score);
-    return true;
-  });
-  return out;
-}
-
-std::optional<double> ScoreIn(const KeyCall& call, const Source& source, std::string_view member) {
-  if (source.type != ObjectType::kSet) return call.keys.ScoreOf(source.key, member);
-  return call.keys.HasMember(source.key, member) ? std::optional(1.0) : std::nullopt;
-}
-
-Scores Intersect(const KeyCall& call, const Request& request) {
-  Scores out;
-  const Source& first = request.sources.front();
-  for (const auto& [member, score] : ScoresOf(call, first)) {
-    std::optional<double> joined = Weigh(request.aggregate, first, score);
-    for (std::size_t i = 1; joined && i < request.sources.size(); ++i) {
-      const auto other = ScoreIn(call, request.sources[i], member);
-      if (other) {
-        joined = Join(request.aggregate, *joined,
-                      Contribution(request.aggregate, request.sources[i], *other));
-      } else {
-        joined.reset();
-      }
-    }
-    if (joined) out.emplace(member, *joined);
-    if (request.limit != 0 && std::ssize(out) == request.limit) break;
+double CombinedScore(const Request& request, std::span<const Occurrence> found) {
+  const Aggregate aggregate = request.aggregate;
+  double score = Weigh(aggregate, *found.front().source, found.front().score);
+  // Redis's intersection turns a NaN into 0 only for the first source.
+  const auto part = request.operation == Operation::kUnion ? Weigh : Contribution;
+  for (const Occurrence& one : found.subspan(1)) {
+    score = Join(aggregate, score, part(aggregate, *one.source, one.score));
   }
-  return out;
+  return score;
 }
 
-Scores Combine(const KeyCall& call, Request& request) {
+void Combine(KeyView& keys, Request& request, const KeyView::MemberSink& add) {
+  const auto visit = [&](std::string_view member, std::span<const Occurrence> found) {
+    add(member, CombinedScore(request, found));
+  };
   if (request.operation == Operation::kDifference) {
-    Scores out = ScoresOf(call, request.sources.front());
-    for (std::size_t i = 1; i < request.sources.size(); ++i) {
-      const Source& other = request.sources[i];
-      // With several other sets, each costs at most its own size.
-      if (request.sources.size() > 2 && other.size < std::ssize(out)) {
-        for (const auto& [member, score] : ScoresOf(call, other)) out.erase(member);
-        continue;
-      }
-      std::erase_if(out,
-                    [&](const auto& one) { return ScoreIn(call, other, one.first).has_value(); });
-    }
-    return out;
+    return VisitDifference(keys, request.sources, visit);
   }
   // The smallest first: sums of floats depend on the order, too.
   std::ranges::sort(request.sources, {},
-                    [](const Source& source) { return std::pair(source.size, source.index); });
-  if (request.operation == Operation::kIntersection) return Intersect(call, request);
-  Scores out;
-  for (const Source& source : request.sources) {
-    for (const auto& [member, score] : ScoresOf(call, source)) {
-      const double weighed = Weigh(request.aggregate, source, score);
-      const auto [at, added] = out.emplace(member, weighed);
-      if (!added) at->second = Join(request.aggregate, at->second, weighed);
-    }
-  }
-  return out;
+                    [](const MergeSource& one) { return std::pair(one.size, one.position); });
+  if (request.operation == Operation::kUnion) return VisitUnion(keys, request.sources, visit);
+  VisitIntersection(keys, request.sources, request.limit, visit);
 }
 
 void ZCombine(const KeyCall& call) {
   auto request = Parse(call);
   if (!request) return;
-  const Scores scores = Combine(call, *request);
-  if (request->counts) return call.reply.Integer(std::ssize(scores));
-  std::vector<Scored> members;
-  for (const auto& [member, score] : scores) members.push_back({member, score});
-  if (request->stores) return StoreMembers(call, members);
-  std::ranges::sort(members, {}, [](const Scored& one) { return std::tie(one.score, one.member); });
+  const auto produce = [&](const KeyView::MemberSink& add) { Combine(call.keys, *request, add); };
+  if (request->stores) return call.StoreMembers(call[1], ObjectType::kSortedSet, produce);
+  if (request->counts) {
+    std::int64_t found = 0;
+    produce([&found](auto, auto) { ++found; });
+    return call.reply.Integer(found);
+  }
+  std::vector<Scored> members = call.keys.CollectMembers(produce);
+  std::ranges::sort(members, [&call](const Scored& a, const Scored& b) {
+    call.keys.Tick();
+    return std::tie(a.score, a.member) < std::tie(b.score, b.member);
+  });
   ReplyMembers(call.reply, members, request->with_scores);
 }
 

@@ -149,10 +149,16 @@ void ZRange(const KeyCall& call) {
 }
 
 void ZRangeStore(const KeyCall& call) {
-  const auto query = ParseOptions(call, 5);
-  if (!query) return;
-  const auto found = Evaluate(call, 2, *query);
-  if (found) StoreMembers(call, *found);
+  auto query = ParseOptions(call, 5);
+  if (!query || !ParseLimits(call, 2, *query)) return;
+  call.StoreMembers(call[1], ObjectType::kSortedSet, [&](const KeyView::MemberSink& add) {
+    if (query->offset < 0 || query->limit == 0) return;
+    const KeyView::MemberPages pages = call.keys.ReadWithin(call[2], *query);
+    std::vector<Scored> page = pages ? pages() : call.keys.Within(call[2], *query);
+    for (; !page.empty(); page = pages ? pages() : std::vector<Scored>()) {
+      for (const Scored& one : page) add(one.member, one.score);
+    }
+  });
 }
 
 void ZCount(const KeyCall& call) {

@@ -136,14 +136,6 @@ void ReplyMembers(Reply& reply, const std::vector<Scored>& members, bool with_sc
   }
 }
 
-void StoreMembers(const KeyCall& call, const std::vector<Scored>& members) {
-  const auto make = [&] {
-    call.keys.Delete(call[1]);
-    for (const Scored& scored : members) call.keys.SetScore(call[1], scored.member, scored.score);
-  };
-  if (call.Change(make)) call.reply.Integer(std::ssize(members));
-}
-
 KeyHandler SortedSetHandler(CommandId id) {
   switch (id) {
     case CommandId::kZadd:

@@ -15,6 +15,7 @@
 #include "model/redis/types/gather.h"
 #include "runtime/lane.h"
 #include "service/redis/expiring_keys.h"
+#include "service/redis/raft.h"
 #include "service/redis/shards/shard_routing.h"
 
 namespace coterie::redis {
@@ -138,19 +139,36 @@ Task<std::string> ShardFanOut::CountExpiring() {
 // One shard after the other, so that a reply that is too large is noticed early.
 Task<std::string> ShardFanOut::ListKeys() {
   WorkingMemory memory(world_, context_.memory);
+  const Duration timeout = context_.deadline - world_.Now();
+  const Instant deadline = world_.Now() + ordered::RaftJobs::kLargeTimeout;
   std::string keys;
   std::string head;
   std::size_t count = 0;
-  for (const ShardId shard : shards_) {
-    const std::string reply = co_await RunOn(shard, words_);
+  for (std::size_t next = 0; next < shards_.size();) {
+    Context routed = context_;
+    routed.shard = shards_[next++];
+    routed.deadline = world_.Now() + timeout;
+    // A shard must not wait for memory while this holds the keys of others.
+    routed.memory.exempt = routed.memory.exempt || !memory.MayWait();
+    std::string reply = co_await run_(std::move(routed), words_);
     const std::size_t head_end = reply.find("\r\n");
     if (!reply.starts_with('*')) co_return reply;
     const auto more = ParseInteger(std::string_view(reply).substr(1, head_end - 1));
     count += static_cast<std::size_t>(more.value_or(0));
     keys.append(reply, head_end + 2);
-    const Status reserved = memory.Reserve(keys.capacity());
-    if (!reserved || ExceedsReplyLimit(keys)) {
-      Reply(head).Error(reserved ? ReplyTooLarge() : reserved.error());
+    std::string().swap(reply);
+    // Shards have about equally many keys, so a shortage shows at the first.
+    Status reserved =
+        ExceedsReplyLimit(keys)
+            ? std::unexpected(ReplyTooLarge())
+            : memory.Reserve(std::max(keys.capacity(), keys.size() / next * shards_.size()));
+    if (memory.refused()) {
+      std::string().swap(keys);
+      count = next = 0;
+      reserved = co_await memory.AwaitTurn(nullptr, deadline);
+    }
+    if (!reserved) {
+      Reply(head).Error(reserved.error());
       co_return head;
     }
   }
