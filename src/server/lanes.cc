@@ -163,12 +163,14 @@ Task<Result<std::uint64_t>> OpenLanes::NewestMap() {
 
 node::Surroundings OpenLanes::Surroundings(bool with_health) const {
   runtime::World& world = node_->world();
-  node::Surroundings around{.date = world.date(),
-                            .health = {},
-                            .costs = {},
-                            .has_health = with_health,
-                            .slow_threshold = world.slow().threshold(),
-                            .disk_full = {}};
+  node::Surroundings around{
+      .date = world.date(),
+      .health = {},
+      .costs = {},
+      .has_health = with_health,
+      .slow_threshold = world.slow().threshold(),
+      .disk_full = {},
+      .disk_nearly_full = world.conditions().Holds(ConditionKind::kDiskNearlyFull)};
   if (with_health) {
     around.health = detector_->view();
     for (const auto& [id, info] : node_->control().map()->nodes)

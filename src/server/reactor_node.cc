@@ -260,6 +260,11 @@ void ReactorNode::Take(node::Surroundings surroundings) {
   parts.world.date() = std::move(surroundings.date);
   parts.world.slow().SetThreshold(surroundings.slow_threshold);
   const std::string& dir = parts.seed.config.data_dir;
+  if (surroundings.disk_nearly_full) {
+    parts.world.Raise(ConditionKind::kDiskNearlyFull, dir, "little space is free");
+  } else {
+    parts.world.Clear(ConditionKind::kDiskNearlyFull, dir);
+  }
   if (surroundings.disk_full.empty()) {
     parts.world.Clear(ConditionKind::kDiskFull, dir);
   } else {

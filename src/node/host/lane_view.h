@@ -78,6 +78,7 @@ struct Surroundings {
   bool has_health = true;  ///< false: `health` and `costs` are left out, and stay as they were
   Duration slow_threshold{};
   std::string disk_full;  ///< the particulars; "": it is not
+  bool disk_nearly_full = false;
 };
 
 /// What operators see of a lane that has a reactor, and so a World, of its own.

@@ -131,8 +131,9 @@ runtime::Task<Status> RaftReplica::BeginAnew(raft::Configuration configuration) 
   snapshots_->DropIncoming();
   COT_CO_ASSIGN(auto fresh, co_await home_.BeginNew());
   const std::weak_ptr<storage::Engine> before = engine_;
-  engine_ = std::move(fresh);
+  auto replaced = std::exchange(engine_, std::move(fresh));
   COT_CO_TRY(machine_.Load(*engine_));
+  replaced.reset();  // the state machine may have had views of it
   log_begin_ = {{}, {}, std::move(configuration)};
   hard_state_.commit = LogIndex();
   storage::WalBatch batch;

@@ -20,7 +20,7 @@ namespace coterie::node {
 namespace {
 constexpr Duration kQuietGroupLooks = 10s;
 constexpr Duration kSparseHeartbeatInterval = std::chrono::hours(1);
-// A state machine writes its checkpoints by itself, in steps. One that is later is made at once.
+// Frequent checkpoints are written unasked, in steps. One that is later is made at once.
 constexpr Duration kCheckpointWaitMax = 15s;
 constexpr int kForgottenMax = 4096;  // entries in one turn
 }  // namespace
@@ -99,10 +99,17 @@ bool RaftReplica::HoldsFullDisk(LogIndex applied) const {
   return !emptied_at_ || wal_.stats().bytes - *emptied_at_ >= kOnFullDiskMax;
 }
 
+/// Rare checkpoints normally follow HoldsOldSegments alone, since a second trigger would double
+/// them. On a nearly full disk they stay small, so that the last one fits in the reserve.
+std::size_t RaftReplica::UnflushedBytesMax() const {
+  const std::size_t usual = options_.snapshot_every_bytes;
+  if (!machine_.checkpoints_rarely()) return usual;
+  return world_.conditions().Holds(ConditionKind::kDiskNearlyFull) ? usual / 4 : usual / 2 * 5;
+}
+
 bool RaftReplica::SnapshotDue(LogIndex applied) const {
   return applied - flushed_ >= options_.snapshot_every_entries ||
-         unflushed_bytes_ >= options_.snapshot_every_bytes || HoldsOldSegments() ||
-         HoldsFullDisk(applied);
+         unflushed_bytes_ >= UnflushedBytesMax() || HoldsOldSegments() || HoldsFullDisk(applied);
 }
 
 /// Where the disk's space asks for it, members that lag are not waited for.
@@ -135,6 +142,45 @@ void RaftReplica::OnWalGrowth() {
   if (HoldsOldSegments()) applied_changed_.NotifyAll();
 }
 
+LogIndex RaftReplica::RequestStoredState() {
+  if (machine_.checkpoints_rarely()) machine_.RequestCheckpoint();
+  return machine_.applied();
+}
+
+Result<std::optional<LogIndex>> RaftReplica::PollStoredState(LogIndex requested) {
+  if (frozen_ || machine_.applied() < requested) {
+    return Fail(ErrorCode::kContended, "the replica has stopped, or its state is being replaced");
+  }
+  if (machine_.checkpoint_in_flight()) return std::nullopt;
+  if (machine_.checkpoints_rarely()) {
+    if (machine_.checkpointed() < requested) return std::nullopt;
+    // Writing what has changed since would block the reactor, so the log supplies it if it can.
+    if (machine_.checkpointed() >= core_.compacted_index()) return machine_.checkpointed();
+  }
+  const Status written = machine_.Checkpoint();
+  if (!written) OnDamage(written.error());
+  COT_TRY(written);
+  return machine_.applied();
+}
+
+runtime::Task<Status> RaftReplica::AwaitCheckpoint(LogIndex index) {
+  const std::shared_ptr<storage::Engine> engine = engine_;
+  const Instant latest = world_.Now() + kCheckpointWaitMax;
+  bool requested = false;
+  while (engine == engine_ && !damaged_ && machine_.checkpointed() < index) {
+    if (machine_.checkpoints_rarely() && !std::exchange(requested, true)) {
+      machine_.RequestCheckpoint();
+    } else if (machine_.checkpoints_rarely() || machine_.checkpoint_in_flight()) {
+      co_await applied_changed_.WaitUntil(world_.Now() + kQuietGroupLooks);
+    } else if (world_.Now() < latest && CheckDiskSpace(world_)) {
+      co_await applied_changed_.WaitUntil(latest);
+    } else {
+      co_return machine_.Checkpoint();
+    }
+  }
+  co_return Ok();
+}
+
 runtime::Task<void> RaftReplica::CompactionLoop() {
   for (;;) {
     const LogIndex applied = machine_.applied();
@@ -156,15 +202,8 @@ runtime::Task<void> RaftReplica::CompactionLoop() {
     unflushed_bytes_ = 0;
     // A snapshot may replace the engine meanwhile: it must outlive its flush.
     std::shared_ptr<storage::Engine> engine = engine_;
-    const auto lacks_checkpoint = [&] {
-      return engine == engine_ && !damaged_ && machine_.checkpointed() < begin.index;
-    };
-    const Instant latest = world_.Now() + kCheckpointWaitMax;
-    while (lacks_checkpoint() && world_.Now() < latest && CheckDiskSpace(world_)) {
-      co_await applied_changed_.WaitUntil(latest);
-    }
+    Status durable = co_await AwaitCheckpoint(begin.index);
     if (damaged_) co_return;
-    Status durable = lacks_checkpoint() ? machine_.Checkpoint() : Ok();
     co_await snapshots_->replay().Flush();
     if (durable && !COT_NODE_MUTANT(kCompactBeforeFlush)) durable = co_await engine->Flush();
     const bool replaced = engine != engine_;

@@ -420,6 +420,7 @@ void RaftReplica::ApplyCommitted() {
   }
   COT_ASSERT(answers->size() <= commands.size());
   for (; !taken.empty() && taken.back()->index > machine_.applied(); taken.pop_back()) {
+    bytes -= taken.back()->payload.size();
     to_apply_.PutBack(taken.back());
   }
   if (call && machine_.applied() == call_at_) (*call)();

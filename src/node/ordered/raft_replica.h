@@ -178,6 +178,13 @@ class RaftReplica final : public Replica, public AppointedReplica {
   /// What a replica that was taken out must still remember: its vote, and that it is no member.
   std::string HardStateOfNonMember() const;
 
+  // Copying the state (raft_compaction.cc).
+  /// Has the state machine bring the engine up to date. Returns the argument for PollStoredState.
+  LogIndex RequestStoredState();
+  /// The index of the state that the engine holds in this turn. The log in memory continues from
+  /// there. Nullopt: a checkpoint is still being written. Errors: kContended, and those of damage.
+  Result<std::optional<LogIndex>> PollStoredState(LogIndex requested);
+
   // Moving to another reactor (replica_export.cc).
   /// Whether it is not busy with a snapshot, a recovery or a change of members.
   bool CanMove() const;
@@ -323,6 +330,9 @@ class RaftReplica final : public Replica, public AppointedReplica {
   LogIndex LackedAfter() const;
   LogIndex MayForget() const;
   runtime::Task<void> CompactionLoop();
+  /// Returns once the engine holds the state at `index`, or has been replaced or found damaged.
+  runtime::Task<Status> AwaitCheckpoint(LogIndex index);
+  std::size_t UnflushedBytesMax() const;
   bool SnapshotDue(LogIndex applied) const;
   void LetSegmentsGo(LogIndex applied);
   bool HoldsOldSegments() const;

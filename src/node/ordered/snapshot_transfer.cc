@@ -160,11 +160,14 @@ runtime::Task<void> SnapshotTransfer::Stream(NodeId to) {
 
 /// `leader`: on whose behalf; it ends when another leads.
 runtime::Task<Result<LogIndex>> SnapshotTransfer::StreamOnce(NodeId to, NodeId leader) {
-  if (const Status written = replica_.machine_.Checkpoint(); !written) {
-    replica_.OnDamage(written.error());
-    co_return std::unexpected(written.error());
+  const LogIndex requested = replica_.RequestStoredState();
+  auto stored = replica_.PollStoredState(requested);
+  while (stored && !stored->has_value()) {
+    co_await replica_.applied_changed_.WaitUntil(replica_.world_.Now() + kTimeout);
+    stored = replica_.PollStoredState(requested);
   }
-  const LogIndex index = sending_.at(to) = replica_.machine_.applied();
+  COT_CO_TRY(stored);
+  const LogIndex index = sending_.at(to) = **stored;
   peer::SnapshotChunk message = ChunkHeaderAt(replica_.core_, index);
   const std::shared_ptr<storage::Engine> engine = replica_.engine_;
   storage::SnapshotReader reader(*engine, {}, {}, kChunkBytes);
@@ -318,8 +321,9 @@ runtime::Task<Status> SnapshotTransfer::Install(NodeId leader, Term term) {
     co_return switched;
   }
   const std::weak_ptr<storage::Engine> before = replica_.engine_;
-  replica_.engine_ = std::move(state->engine);
+  auto replaced = std::exchange(replica_.engine_, std::move(state->engine));
   auto loaded = replica_.machine_.Load(*replica_.engine_);
+  replaced.reset();  // the state machine may have had views of it
   if (!loaded) {
     replica_.world_.Crash(Describe(loaded.error()));
     co_return loaded;

@@ -152,7 +152,7 @@ Task<Status> ReactorBalancer::Copy(ShardId shard, Export* source, Import* target
     COT_CO_TRY(co_await Store(host_.locator.table().get()));
   }
   COT_CO_TRY(co_await target->Call<void>(kNoDeadline, [](auto& at) { return at.Begin(); }));
-  COT_CO_TRY(co_await source->Call<void>(kNoDeadline, [](auto& at) { return Ready(at.Begin()); }));
+  COT_CO_TRY(co_await source->Call<void>(kNoDeadline, [](auto& at) { return at.Begin(); }));
   COT_CO_ASSIGN(std::uint64_t left_bytes,
                 co_await source->Call<std::uint64_t>(
                     kNoDeadline, [](auto& at) { return Ready<std::uint64_t>(at.bytes()); }));

@@ -5,7 +5,7 @@
 #include "keyspace/traits.h"
 #include "node/host/disk_watch.h"
 #include "node/host/mutants.h"
-#include "node/shards/kv_group.h"
+#include "node/shards/model_group.h"
 #include "storage/nonblocking_read.h"
 #include "storage/write_stall.h"
 
@@ -15,6 +15,7 @@ using runtime::Task;
 
 namespace {
 constexpr std::size_t kMoveChunkBytes = std::size_t{256} << 10;
+constexpr Duration kMoveCheckpointTimeout = 30s;
 constexpr Duration kMoveDrainTimeout = 500ms;
 constexpr Duration kMoveOpenTimeout = 1s;
 constexpr Duration kMovePoll = 1ms;
@@ -32,20 +33,27 @@ void ReplicaExport::GiveUp() {
   std::exchange(group_, nullptr)->Resume();
 }
 
-Status ReplicaExport::Begin() {
-  if (!groups_.CanMove(shard_)) return CannotMoveNow("the shard is being changed");
+Task<Status> ReplicaExport::Begin() {
+  if (!groups_.CanMove(shard_)) co_return CannotMoveNow("the shard is being changed");
+  runtime::World& world = groups_.host_.world;
   group_ = groups_.Find(shard_);
   RaftReplica& replica = group_->group().replica();
-  if (KvGroup* const kv = group_->kv()) {
-    const Status written = kv->store().Checkpoint();
-    if (!written) replica.OnDamage(written.error());
-    COT_TRY(written);
+  const LogIndex requested = replica.RequestStoredState();
+  replica.KeepLogAfter(requested);
+  const Instant deadline = world.Now() + kMoveCheckpointTimeout;
+  auto stored = replica.PollStoredState(requested);
+  while (stored && !stored->has_value()) {
+    co_await runtime::Sleep(world.executor(), kMovePoll);
+    if (!IsCurrent()) co_return Fail(ErrorCode::kNotReplica);
+    if (world.Now() >= deadline) co_return CannotMoveNow("its checkpoint is not written yet");
+    stored = replica.PollStoredState(requested);
   }
-  applied_ = replica.status().applied;
+  COT_CO_TRY(stored);
+  applied_ = **stored;
   replica.KeepLogAfter(applied_);
   engine_ = replica.shared_engine();
   reader_.emplace(*engine_, std::string(), std::string(), kMoveChunkBytes);
-  return Ok();
+  co_return Ok();
 }
 
 Task<Result<storage::SnapshotChunk>> ReplicaExport::NextChunk() {

@@ -28,7 +28,7 @@ class ReplicaExport {
 
   /// Fixes the state to copy, and keeps the log from there on. Error kContended: it cannot move
   /// now.
-  Status Begin();
+  runtime::Task<Status> Begin();
   /// Of the state, about. Requires: Begin.
   std::uint64_t bytes() const { return engine_ == nullptr ? 0 : engine_->ApproximateBytes({}, {}); }
   runtime::Task<Result<storage::SnapshotChunk>> NextChunk();
