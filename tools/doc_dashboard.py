@@ -90,6 +90,8 @@ ROWS = {
               {"{{instance}}": top(rate("coterie_engine_stalls_total", "instance"))}),
         Panel("Request memory in use", "At 100 %, requests wait or are refused. Raise request_memory.", "percentunit",
               {"{{instance}}": top("sum by (instance) (coterie_memory_reserved_bytes) / sum by (instance) (coterie_memory_budget_bytes)")}),
+        Panel("Cache memory", "The caches of a node share one pool, which follows their use.", "bytes",
+              {"{{cache}}": "sum by (cache) (coterie_cache_bytes)"}),
         Panel("Blocked SQL", "pg_stat_activity shows the sessions.", "short",
               {"waiting for a lock": "sum(coterie_sql_lock_waits)", "open for over 5 minutes": "sum(coterie_sql_long_transactions)"}),
     ],
