@@ -73,6 +73,15 @@ void CommandRecords::Answered(const Waited& waited, Duration took, const runtime
   if (world_.slow().IsSlow(took)) Note(waited, took, waits, reply, client);
 }
 
+void CommandRecords::Answered(const Command& command, Words words, Duration took,
+                              const runtime::Waits& waits, std::string_view reply,
+                              std::string_view client) {
+  Answered(command, took);
+  if (!world_.slow().IsSlow(took)) return;
+  const std::string_view key = words[static_cast<std::size_t>(command.first)];
+  Note({&command, std::string(key.substr(0, kKeyBytesMax))}, took, waits, reply, client);
+}
+
 void CommandRecords::NoteAcknowledged(const Command& command, Duration took, std::string_view reply,
                                       std::string_view client) {
   runtime::Waits waits;

@@ -50,6 +50,9 @@ class CommandRecords {
   static std::vector<Waited> Of(const std::vector<Request>& requests);
   void Answered(const Waited& waited, Duration took, const runtime::Waits& waits,
                 std::string_view reply, std::string_view client);
+  /// The same for a command of a Pipeline, which has a key at a fixed position.
+  void Answered(const Command& command, Words words, Duration took, const runtime::Waits& waits,
+                std::string_view reply, std::string_view client);
   /// The same for one that had nothing to wait for, since it came at `since`, but other replicas.
   void Acknowledged(const Command& command, Instant since, std::string_view reply,
                     std::string_view client) {

@@ -15,6 +15,7 @@
 #include "node/control/control.h"
 #include "runtime/span.h"
 #include "security/tls_stream.h"
+#include "service/redis/fair_yield.h"
 
 namespace coterie::door::redis {
 namespace {
@@ -41,6 +42,24 @@ runtime::Task<void> Finish(runtime::Task<std::string> run, std::optional<std::st
   *reply = co_await std::move(run);
   changed->NotifyAll();
 }
+
+/// Limits the time for which the commands of a batch hold the reactor. Their number is limit enough
+/// for fast commands, so the time counts from the end of the first other one.
+class BatchSlice {
+ public:
+  explicit BatchSlice(runtime::World& world) : world_(world) {}
+  bool EndsAfter(const Command* command) {
+    if (command == nullptr || (command->flags & kFast) != 0) return false;
+    const Instant now = world_.BootNow();
+    until_ = std::min(until_, now + kTime);
+    return now >= until_;
+  }
+
+ private:
+  static constexpr Duration kTime = 1ms;
+  runtime::World& world_;
+  Instant until_ = Instant::max();
+};
 
 /// What is refused for want of agreement says so, too, if more is wrong with this node: it may have
 /// been removed.
@@ -143,6 +162,7 @@ void Connection::Reset() {
 }
 
 void Connection::RefreshKeyspace() {
+  if (pipeline_ != nullptr && beginning_) return;  // its commands share one context
   placement::ClusterMapPtr map = door_.directory.map();
   if (context_.keyspace != nullptr && map == context_.map) return;
   context_.map = std::move(map);
@@ -225,7 +245,7 @@ bool Connection::UseKeyspace(std::string_view to) {
 
 Connection::Stop Connection::RunBatch() {
   const Stop stop = BeginAll();
-  return suspended_.empty() ? stop : Stop::kSuspended;
+  return has_suspended() ? Stop::kSuspended : stop;
 }
 
 Connection::Stop Connection::BeginAll() {
@@ -236,6 +256,7 @@ Connection::Stop Connection::BeginAll() {
   if (traveller_ != nullptr && MustGoBack()) return Stop::kLeaving;
   context_.memory.large = account_.bytes() > door_.world.memory().pool()->limit() / 16;
   std::size_t expected = 0;
+  BatchSlice slice(door_.world);
   const std::uint64_t pushed_max = door_.publisher.pushed_bytes() + kPushedInBatchBytes;
   for (std::size_t begun = 0; begun < limits.batch_commands_max; ++begun) {
     if (closing_) return Stop::kClosing;
@@ -251,7 +272,7 @@ Connection::Stop Connection::BeginAll() {
     }
     request_wait_.reset();
     admitted_bytes_ = 0;
-    if (!suspended_.empty() && !MayBeginBeside(parser_.words())) return Stop::kSuspended;
+    if (has_suspended() && !MayBeginBeside(parser_.words())) return Stop::kSuspended;
     if (door_.pause.Holds(parser_.words(), last_command_at)) return Stop::kPaused;
     if (expected > 0) {
       --expected;
@@ -272,12 +293,15 @@ Connection::Stop Connection::BeginAll() {
       FilterReply(begin);
     }
     if (!pushed_.empty()) out_ += std::exchange(pushed_, {});
-    if (suspended_.empty() && !behind_.empty()) out_ += std::exchange(behind_, {});
+    if (!has_suspended() && !behind_.empty()) out_ += std::exchange(behind_, {});
+    // A write that is held does not end the batch, which would cost a round of acknowledgments.
+    if (!suspended && held_.size() == held && slice.EndsAfter(begun_)) return Stop::kBound;
   }
   return Stop::kBound;
 }
 
 std::size_t Connection::LookAhead(std::string_view input) const {
+  if (pipeline_ != nullptr) return 0;
   if (input.empty() || context_.keyspace == nullptr || door_.cells == nullptr) return 0;
   if ((KindOf(context_.keyspace->promise) & kCells) == 0) return 0;
   input = input.substr(0, kLookAheadBytes);
@@ -296,11 +320,12 @@ std::size_t Connection::LookAhead(std::string_view input) const {
 bool Connection::MayBeginBeside(Words words) const {
   if (words.empty() || reply_mode != ReplyMode::kOn) return false;
   // Questions about subscribers are of no keyspace.
-  if (suspended_in_ == &door_.subscribers || suspended_.size() >= kTogetherMax.value())
+  if (suspended_in_ == &door_.subscribers || suspended_at_.size() >= kTogetherMax.value())
     return false;
   const Command* row = FindCommand(words[0]);
   if (row == nullptr || (row->kinds & kDoor) != 0) return false;
-  const Context& front = suspended_.front().context;
+  if (pipeline_ != nullptr && OrderedCommands::MayPipeline(*row)) return true;
+  const Context& front = first_suspended();
   if (!suspended_in_->MayJoin(front, *row)) return false;
   // A wrong number of words is answered at once, in its place.
   return !row->AcceptsWords(words.size()) ||
@@ -310,24 +335,43 @@ bool Connection::MayBeginBeside(Words words) const {
 runtime::Task<void> Connection::RunSuspended() {
   // Owned by this frame: a command may hold on to its keyspace while the connection's map moves on.
   const auto adjusted = adjusted_;
-  running_ = (suspended_.front().context.command->flags & kBlocking) == 0;
-  std::vector<Request> requests = std::exchange(suspended_, {});
-  const std::vector<std::size_t> places = std::exchange(suspended_at_, {});
-  const auto waited = CommandRecords::Of(requests);
+  const Command& first = *first_suspended().command;
+  running_ = (first.flags & kBlocking) == 0;
   runtime::Waits waits;
   runtime::Span span;
   if (door_.world.tracer().enabled()) {
     span.StartRequest(door_.world, waits, "redis", std::nullopt, last_command_at);
-    span.SetOperation(waited.size() == 1 ? waited.front().command->name : "pipeline");
-    span.SetNumber("coterie.commands", waited.size());
+    span.SetOperation(suspended_at_.size() == 1 ? first.name : "pipeline");
+    span.SetNumber("coterie.commands", suspended_at_.size());
   }
+  // Other replies, such as refusals, may lie between or behind the pipeline's.
+  if (pipeline_ != nullptr && suspended_at_.front() != out_.size()) DissolvePipeline();
+  if (pipeline_ != nullptr) {
+    // Now() does not advance during commands that never suspend.
+    const Instant began = door_.world.BootNow() - (door_.world.Now() - last_command_at);
+    auto run = StartPipeline();
+    run.WorkFor(&waits);
+    co_await std::move(run);
+    waits.Begin(runtime::Waits::For::kNothing, door_.world.Now());
+    FinishPipeline(door_.world.BootNow() - began, waits, span);
+  }
+  if (has_suspended()) co_await RunRequests(&waits, &span);
+  if (tracking != nullptr) door_.tracking.AfterCommands(*this);
+  if (!behind_.empty()) out_ += std::exchange(behind_, {});
+  running_ = false;
+}
+
+runtime::Task<void> Connection::RunRequests(runtime::Waits* waits, runtime::Span* span) {
+  std::vector<Request> requests = std::exchange(suspended_, {});
+  const std::vector<std::size_t> places = std::exchange(suspended_at_, {});
+  const auto waited = CommandRecords::Of(requests);
   std::vector<std::string> replies;
   if (requests.size() == 1) {
     const Command& command = *waited.front().command;
     Request& request = requests.front();
     if ((command.flags & kBlocking) != 0) blocking_words_ = request.words;
     auto run = suspended_in_->Run(std::move(request.context), std::move(request.words));
-    run.WorkFor(&waits);
+    run.WorkFor(waits);
     std::string reply;
     if ((command.flags & kBlocking) != 0) {
       in_blocking_command_ = true;
@@ -348,13 +392,12 @@ runtime::Task<void> Connection::RunSuspended() {
     replies.push_back(std::move(reply));
   } else {
     auto run = suspended_in_->RunTogether(std::move(requests));
-    run.WorkFor(&waits);
+    run.WorkFor(waits);
     replies = co_await std::move(run);
   }
-  if (tracking != nullptr) door_.tracking.AfterCommands(*this);
   const Instant now = door_.world.Now();
   const Duration took = now - last_command_at - std::exchange(blocked_.waited, {});
-  waits.Begin(runtime::Waits::For::kNothing, now);
+  waits->Begin(runtime::Waits::For::kNothing, now);
   std::size_t bytes = out_.size();
   for (std::size_t i = 0; i < replies.size(); ++i) {
     LimitReply(*waited[i].command, replies[i], 0, bytes);
@@ -362,16 +405,14 @@ runtime::Task<void> Connection::RunSuspended() {
     if (replies[i].starts_with('-')) {
       ++door_.stats.errors;
       door_.records.Error(waited[i].command, replies[i]);
-      span.Fail("error");  // a script chooses all of its error's text
+      span->Fail("error");  // a script chooses all of its error's text
       AddCondition(door_.world.conditions(), replies[i]);
     }
-    door_.records.Answered(waited[i], took, waits, replies[i], peer);
+    door_.records.Answered(waited[i], took, *waits, replies[i], peer);
     door_.records.Found(*waited[i].command, replies[i]);
   }
   if (reply_mode == ReplyMode::kOn) out_ = WithReplies(out_, places, std::move(replies), bytes);
   if (reply_mode == ReplyMode::kSkip) reply_mode = ReplyMode::kOn;
-  out_ += std::exchange(behind_, {});
-  running_ = false;
 }
 
 runtime::Task<std::string> Connection::RunWhileThere(runtime::Task<std::string> run) {
@@ -502,11 +543,16 @@ runtime::Task<void> Connection::Run() {
       const bool fanned_out = door_.publisher.pushed_bytes() - pushed > kPushedInBatchBytes;
       if (stop == Stop::kSuspended) {
         const bool overdue = door_.world.Now() - unsent_since_ > kReplyPatience;
-        const bool may_wait = (suspended_.front().context.command->flags & kBlocking) != 0;
+        const bool may_wait = (first_suspended().command->flags & kBlocking) != 0;
         const bool crossing = crossings_ != nullptr && !crossings_->empty();
         if (overdue || may_wait || crossing) co_await SettleEarlier();
         input_.Shrink();  // the commands have copies of their arguments
         co_await RunSuspended();
+        // Reads may have run without suspending, and a deep pipeline must not keep the reactor.
+        const bool same_iteration = door_.world.Now() == last_command_at;
+        if (same_iteration && !input_.unread().empty()) {
+          co_await YieldToOtherClients(&door_.world.executor());
+        }
         continue;
       }
       co_await Settle();
@@ -515,7 +561,7 @@ runtime::Task<void> Connection::Run() {
         break;
       }
       if (stop == Stop::kPaused) co_await door_.pause.over.WaitUntil(door_.pause.until);
-      if (stop == Stop::kBound) co_await runtime::Yield(door_.world.executor());
+      if (stop == Stop::kBound) co_await YieldToOtherClients(&door_.world.executor());
       if (fanned_out) co_await door_.world.memory().messages().Pace(door_.world.executor());
     }
     if (residence_ != nullptr) NoteRead();

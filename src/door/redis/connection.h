@@ -19,9 +19,11 @@
 #include "runtime/network.h"
 #include "runtime/scope.h"
 #include "runtime/send_queue.h"
+#include "runtime/span.h"
 #include "runtime/sync.h"
 #include "service/redis/blocked_client.h"
 #include "service/redis/executor.h"
+#include "service/redis/pipeline.h"
 #include "service/redis/transaction.h"
 
 namespace coterie::door::redis {
@@ -177,6 +179,8 @@ class Connection final : public net::StreamServer::Connection {
   bool MayBeginBeside(Words words) const;
   /// Runs the commands that suspended.
   runtime::Task<void> RunSuspended();
+  /// Runs those in suspended_.
+  runtime::Task<void> RunRequests(runtime::Waits* waits, runtime::Span* span);
   /// Runs one that may wait for long: until it answers, or the client is gone.
   runtime::Task<std::string> RunWhileThere(runtime::Task<std::string> run);
   /// Keeps what the client sends meanwhile, and tells when it is gone.
@@ -215,6 +219,22 @@ class Connection final : public net::StreamServer::Connection {
   std::string Failed(const Command* command, std::string reply);
   runtime::Task<void> Flush();
   runtime::Task<void> FlushPushes();
+
+  // connection_pipeline.cc. Suspended commands are either all in pipeline_ or all in suspended_.
+  bool has_suspended() const { return !suspended_at_.empty(); }
+  const Context& first_suspended() const {
+    return pipeline_ != nullptr ? pipeline_->context : suspended_.front().context;
+  }
+  /// Adds the current command to suspended_.
+  void Suspend(Executor* executor, Words words);
+  /// For a command of OrderedCommands on a keyspace of kind kKv. False: it needs Executor::Begin.
+  bool AddToPipeline(const Command& row, Words words);
+  /// Moves the commands that have no reply to suspended_.
+  void DissolvePipeline();
+  /// Requires: the replies belong at the end of out_.
+  runtime::Task<void> StartPipeline();
+  /// Counts the replies, moves them to out_, and dissolves the pipeline.
+  void FinishPipeline(Duration took, const runtime::Waits& waits, runtime::Span& span);
 
   // connection_input.cc
   /// Before a read, releases what the finished commands held. False: the request that is being
@@ -290,6 +310,8 @@ class Connection final : public net::StreamServer::Connection {
   std::string pushed_;    // while replies are left out: messages that came meanwhile
   std::string behind_;    // messages for behind the replies of what is under way
   bool running_ = false;  // commands that suspended, of which the replies will come soon
+  std::shared_ptr<Pipeline> pipeline_;
+  std::size_t mean_reply_bytes_ = 0;  // of the last pipeline
   std::vector<Request> suspended_;
   std::vector<std::size_t> suspended_at_;  // where in out_ their replies belong
   Executor* suspended_in_ = nullptr;

@@ -267,15 +267,11 @@ bool Connection::BeginOnDoor(const Command& row, Words words, Reply& reply) {
     return false;
   }
   if (door_.options.access != nullptr && ConnectionUser::Takes(row, words)) {
-    suspended_in_ = user_.get();
-    suspended_.push_back({context_, OwnedWords(words.begin(), words.end())});
-    suspended_at_.push_back(out_.size());
+    Suspend(user_.get(), words);
     return true;
   }
   if (Executor* const executor = ExecutorOfDoor(row, words); executor != nullptr) {
-    suspended_in_ = executor;
-    suspended_.push_back({context_, OwnedWords(words.begin(), words.end())});
-    suspended_at_.push_back(out_.size());
+    Suspend(executor, words);
     return true;
   }
   if (RunDoorCommand(door_, *this, words, reply)) {
@@ -410,7 +406,8 @@ bool Connection::BeginOnKeyspace(const Command& row, Words words, Reply& reply) 
     Refused(row);
     return false;
   }
-  const std::uint8_t kind = KindOf(context_.keyspace->promise);
+  const std::uint8_t kind =
+      pipeline_ != nullptr ? std::uint8_t{kKv} : KindOf(context_.keyspace->promise);
   Executor* executor = door_.ExecutorOf(row, kind, words);
   if (executor == nullptr) {
     reply.Error(RefusalOf(row, kind, door_.HintFor(row, *context_.map)));
@@ -435,11 +432,12 @@ bool Connection::BeginOnKeyspace(const Command& row, Words words, Reply& reply) 
     InvalidateIfFlushing(row);
     if (MayChange(row)) write_epochs_.NoteWrite(context_.keyspace->shards.front());
     door_.tracking.NoteWriteOrder(context_.keyspace->promise.name, row, words);
+    if (executor == &door_.ordered && AddToPipeline(row, words)) return true;
   }
   const std::size_t begin = out_.size();
   // What waits already is run before what crosses later; and a reply that is left out has no place.
   const bool may_cross =
-      crossings_ != nullptr && executor == door_.cells.get() && suspended_.empty() && !filtering_;
+      crossings_ != nullptr && executor == door_.cells.get() && !has_suspended() && !filtering_;
   if (may_cross && crossings_->Add(context_, words)) {
     held_.push_back({begin, begin, &row, {}, false, true});
     return false;
@@ -461,12 +459,10 @@ bool Connection::BeginOnKeyspace(const Command& row, Words words, Reply& reply) 
     case Step::kSuspend:
       break;
   }
-  suspended_in_ =
-      traveller_ == nullptr || executor == &door_.ordered ? executor : door_.first_lane.get();
-  if (DatabaseToCreate(*context_.map, row, words)) suspended_in_ = &door_.waiting;
-  if (!OtherFlushedDatabases(door_, context_).empty()) suspended_in_ = &door_.waiting;
-  suspended_.push_back({context_, OwnedWords(words.begin(), words.end())});
-  suspended_at_.push_back(out_.size());
+  if (traveller_ != nullptr && executor != &door_.ordered) executor = door_.first_lane.get();
+  if (DatabaseToCreate(*context_.map, row, words)) executor = &door_.waiting;
+  if (!OtherFlushedDatabases(door_, context_).empty()) executor = &door_.waiting;
+  Suspend(executor, words);
   return true;
 }
 

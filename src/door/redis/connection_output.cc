@@ -283,7 +283,7 @@ void Connection::EndRunOfPushes() {
 }
 
 void Connection::PushBehind(const runtime::SharedMessage& message, bool own_write) {
-  const bool waits = running_ || !suspended_.empty() || (own_write && in_blocking_command_);
+  const bool waits = running_ || has_suspended() || (own_write && in_blocking_command_);
   if (!waits || behind_.size() + message.size() > door_.options.limits.push_bytes_max)
     return Push(message);
   behind_ += message.ToString();

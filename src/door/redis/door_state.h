@@ -116,6 +116,7 @@ struct DoorState final : net::StreamServer, node::KeyCommands {
   ClusterSubscribers subscribers;
   Forwarder forwarder;
   OrderedCommands ordered;
+  PipelinePool pipelines;
   std::unique_ptr<CellCommands> cells;  // null: this node serves no such keyspaces
   std::unique_ptr<ConditionalCommands> conditional;
   WaitingCommands waiting;

@@ -54,6 +54,8 @@ class Replica {
   /// before this call: reading it then is linearizable [Raft-thesis §6.4]. Errors: kNoLeader,
   /// kTimedOut (not applied).
   virtual runtime::Task<Status> ReadBarrier(Instant deadline) = 0;
+  /// True if ReadBarrier would pass without waiting, so that the caller may read now.
+  virtual bool TryReadBarrier() { return false; }
   /// As ReadBarrier, but up to `entries` of the log may be missing here.
   virtual runtime::Task<Status> ReadBarrierWithin(std::uint64_t /*entries*/, Instant deadline) {
     return ReadBarrier(deadline);

@@ -137,6 +137,7 @@ class RaftReplica final : public Replica, public AppointedReplica {
   runtime::Task<Status> ReadBarrier(Instant deadline) override {
     return ReadBarrierWithin(0, deadline);
   }
+  bool TryReadBarrier() override;
   runtime::Task<Status> ReadBarrierWithin(std::uint64_t entries, Instant deadline) override;
   void CatchUp() override;
   runtime::Task<Status> TransferLeadership(NodeId to, Instant deadline) override;

@@ -32,16 +32,23 @@ struct RaftReplica::ReadRound {
   Instant confirmed = Instant::max();  // the index is known; it must be applied
 };
 
-runtime::Task<Status> RaftReplica::ReadBarrierWithin(std::uint64_t entries, Instant deadline) {
-  ++work_;
+bool RaftReplica::TryReadBarrier() {
   NoteActivity();
   // A leader that votes alone, or holds a lease, knows that all acknowledged writes are here.
   const LogIndex committed = core_.commit_index();
-  if (leading() && !IsAppointed() && !frozen_ && !damaged_ && machine_.applied() >= committed &&
-      ((IsAlone() && core_.TermAt(committed) == core_.term()) || HoldsReadLease())) {
+  const bool current = leading() && !IsAppointed() && !frozen_ && !damaged_ &&
+                       machine_.applied() >= committed &&
+                       ((IsAlone() && core_.TermAt(committed) == core_.term()) || HoldsReadLease());
+  if (current) ++work_;
+  return current;
+}
+
+runtime::Task<Status> RaftReplica::ReadBarrierWithin(std::uint64_t entries, Instant deadline) {
+  if (TryReadBarrier()) {
     co_await runtime::Yield(world_.executor());  // who reads page after page lets others in
     co_return Ok();
   }
+  ++work_;
   if (leading()) options_.read_scheduler->NoteReader();
   if (!gathering_) {
     gathering_ = std::make_shared<ReadRound>(world_.executor());

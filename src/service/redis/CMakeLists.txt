@@ -3,7 +3,7 @@ coterie_library(coterie_node_redis
           large_jobs.cc large_reads.cc large_removals.cc leader_jobs.cc other_database.cc paxos.cc pipeline_jobs.cc queues.cc raft.cc range_jobs.cc
           range_keys.cc range_lines.cc read_records.cc register_view.cc submit.cc transaction.cc user_registers.cc waiting.cc
           other_reactor.cc expiry.cc expiry_passes.cc key_conversion_job.cc key_reservations.cc keyspace_jobs.cc
-          pipeline.cc
+          pipeline.cc pipeline_reads.cc pipeline_routing.cc
           shards/across_shards.cc followed_keyspace.cc shards/leader_balance.cc shards/shard_routing.cc
           log_prewriter.cc request_memory.cc
           cache/access_reports.cc cache/cache.cc cache/deadline_expiry.cc cache/eviction.cc cache/memory_use.cc cache/victim_picker.cc

@@ -25,6 +25,7 @@
 #include "service/redis/paxos.h"
 #include "service/redis/raft.h"
 #include "service/redis/range_jobs.h"
+#include "service/redis/session_reads.h"
 #include "service/redis/shards/across_shards.h"
 #include "service/redis/shards/shard_routing.h"
 #include "service/redis/transaction_state.h"
@@ -69,47 +70,6 @@ std::string WatchScopeOf(const Context& context) {
   if (!IsKv(context) || context.keyspace->shards.empty()) return NameOf(context);
   return fmt::format("{}/{}", NameOf(context), context.keyspace->shards.front().id.value);
 }
-
-/// Reads of one client on a log, where it has said what they ask for.
-class SessionReads {
- public:
-  explicit SessionReads(const Context& context) {
-    if (context.session == nullptr || !context.session->read) return;
-    session_ = context.session;
-    log_ = ShardIdOf(context);
-    const auto seen = session_->seen.find(log_);
-    const bool known = seen != session_->seen.end() && !session_->unnoted.contains(log_);
-    need_ = {*session_->read, known ? session::RevisionOf(seen->second) : 0};
-  }
-  SessionReads(const SessionReads&) = delete;
-
-  /// Before it is read.
-  void Ask(Job& job) {
-    if (session_ == nullptr) return;
-    job.need = need_;
-    job.shown = &shown_;
-  }
-  /// When they are answered. Where they waited for what it had seen, and it was shown less all the
-  /// same, that went with a primary.
-  void Note() {
-    if (shown_ == 0) return;
-    const keyspace::ReadLevel level = need_.read.level;
-    const bool waited =
-        level != keyspace::ReadLevel::kBounded && level != keyspace::ReadLevel::kEventual;
-    if (waited) {
-      session_->seen[log_] = session::AtRevision(shown_);
-      session_->unnoted.erase(log_);
-    } else {
-      session_->seen[log_].Join(session::AtRevision(shown_));
-    }
-  }
-
- private:
-  node::ClientSession* session_ = nullptr;
-  ShardId log_;
-  node::LogNeed need_;
-  std::uint64_t shown_ = 0;
-};
 
 /// The key that a command is queued under: its first one. A view of its words.
 std::string_view QueueOf(const Command& command, const OwnedWords& words) {

@@ -16,6 +16,7 @@
 #include "service/redis/expiring_keys.h"
 #include "service/redis/following.h"
 #include "service/redis/history.h"
+#include "service/redis/pipeline.h"
 
 namespace coterie::node {
 class Directory;
@@ -82,6 +83,12 @@ class OrderedCommands final : public Executor {
   /// On raft keyspaces the commands share transactions, and happen in order. On paxos keyspaces
   /// those of one key happen in order and share a round; those of different keys run side by side.
   runtime::Task<std::vector<std::string>> RunTogether(std::vector<Request> requests) override;
+
+  /// Whether the command may be part of a Pipeline on a keyspace of kind kKv, outside MULTI.
+  static bool MayPipeline(const Command& command);
+  /// Runs the first commands as one job: usually all, possibly none. Those that are left without a
+  /// reply have had no effect, and need Run or RunTogether. Requires: the task is awaited at once.
+  runtime::Task<void> RunPipeline(const std::shared_ptr<Pipeline>& pipeline);
 
   /// As RangeJobs::RunIn, on a keyspace that is partitioned by range.
   runtime::Task<Result<std::string>> RunIn(node::RangeTransaction* transaction,

@@ -46,10 +46,13 @@ struct OrderedCommands::State {
   runtime::Task<std::vector<std::string>> Submit(const Context* context, std::string queue,
                                                  std::vector<ordered::Job> in_order);
   runtime::Task<std::string> Submit(const Context* context, std::string queue, ordered::Job job);
+  runtime::Task<void> SubmitPipeline(std::shared_ptr<Pipeline> pipeline);
   runtime::Task<Result<std::string>> CallLeader(std::string keyspace, ShardId shard, NodeId leader,
                                                 std::string request, Instant deadline);
   ordered::RangeJobs& RangesOf(const Context& context);
   void NoteHere(const Context& context);
+  /// `revision`: see RaftJobs::Submitted.
+  void NoteSubmitted(const Context& context, kv::Revision revision);
   using JobStepOf = runtime::Task<Result<runtime::JobStep>> (ordered::RaftJobs::*)();
   runtime::Task<Result<runtime::JobStep>> RunJobStep(std::string keyspace, ShardId shard,
                                                      JobStepOf step);

@@ -25,17 +25,21 @@ runtime::Task<void> ProposeRedisModel(node::KvKeyspace* replica, Instant deadlin
 
 }  // namespace
 
+void OrderedCommands::State::NoteSubmitted(const Context& context, kv::Revision revision) {
+  NoteHere(context);
+  // This replica may be behind the leader. Noted at any read level, as the client may change it.
+  if (context.session != nullptr && revision != 0) {
+    context.session->seen[ShardIdOf(context)].Join(
+        session::AtRevision(static_cast<std::uint64_t>(revision)));
+  }
+}
+
 runtime::Task<std::vector<std::string>> OrderedCommands::State::Submit(
     const Context* context, std::string queue, std::vector<ordered::Job> in_order) {
   node::KvKeyspace* const replica = ReplicaOf(*context);
   if (AwaitsRedisModel(*context, replica)) co_await ProposeRedisModel(replica, context->deadline);
   auto done = co_await Jobs(*context).Submit(std::move(queue), std::move(in_order));
-  NoteHere(*context);
-  // This replica may be behind the leader. Noted at any read level, as the client may change it.
-  if (context->session != nullptr && done.revision != 0) {
-    context->session->seen[ShardIdOf(*context)].Join(
-        session::AtRevision(static_cast<std::uint64_t>(done.revision)));
-  }
+  NoteSubmitted(*context, done.revision);
   co_return std::move(done.replies);
 }
 

@@ -72,6 +72,8 @@ class Client {
     if (last) stream_->ShutdownWrite();
     Run();
   }
+  /// Sends without letting anything run.
+  void Post(std::string bytes) { scope_.Spawn(Write(std::move(bytes))); }
   void Run(Duration duration = 5ms) { world_.executor().RunFor(duration); }
   /// The command's reply as text; "(none)" if none came.
   std::string Ask(const std::vector<std::string>& words) {

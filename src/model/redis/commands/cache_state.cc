@@ -134,6 +134,12 @@ void CacheState::NoteRead(Objects& objects, std::string_view key) {
   if (!objects.kv().error()) NoteKey(objects, RowOf(CommandId::kGet), key);
 }
 
+void CacheState::NoteStringRead(std::string_view key, bool expires) {
+  if (!events_.complete && !settings_.policy.uses_accesses()) return accesses.NoteGap();
+  if (counts_only_changes()) return;
+  Record(expires ? Event::kUsedVolatile : Event::kUsed, AccessTable::HashOf(key));
+}
+
 void CacheState::NoteRestore(Words words) {
   for (std::size_t i = 4; i + 1 < words.size(); ++i) {
     const std::int64_t value = ParseInteger(words[i + 1]).value_or(-1);

@@ -46,6 +46,8 @@ class CacheState {
   void NoteCommand(Objects& objects, const Command& command, Words words);
   /// For a key that the running command has read, but does not name.
   void NoteRead(Objects& objects, std::string_view key);
+  /// For an existing string that GET or MGET has read without a view. `expires`: it has a TTL.
+  void NoteStringRead(std::string_view key, bool expires);
   /// Whether NoteCommand needs Objects::modified_keys.
   bool counts_only_changes() const {
     return settings_.policy.order == EvictionOrder::kLeastRecentlyModified;

@@ -219,7 +219,9 @@ class OrderedTest : public testing::Test {
 
   /// Begins a command; its reply is in `client.reply` once it is there.
   void Begin(Client& client, const OwnedWords& words) { BeginOn(commands, client, words); }
-  void BeginOn(OrderedCommands& on, Client& client, const OwnedWords& words) {
+  /// `pipelined`: it tries a Pipeline first, as a connection does.
+  void BeginOn(OrderedCommands& on, Client& client, const OwnedWords& words,
+               bool pipelined = false) {
     client.context.command = FindCommand(words[0]);
     ASSERT_NE(client.context.command, nullptr) << words[0];
     client.context.deadline = world.Now() + Duration(5s);
@@ -232,7 +234,21 @@ class OrderedTest : public testing::Test {
       return;
     }
     EXPECT_EQ(out, "");
-    client.scope.Spawn(Collect(on.Run(client.context, words), &client.reply));
+    const Context& context = client.context;
+    pipelined = pipelined && KindOf(context.keyspace->promise) == kKv &&
+                context.operation.empty() && context.command->AcceptsWords(words.size()) &&
+                OrderedCommands::MayPipeline(*context.command);
+    auto run = pipelined ? RunAsPipeline(&on, context, words) : on.Run(context, words);
+    client.scope.Spawn(Collect(std::move(run), &client.reply));
+  }
+  static runtime::Task<std::string> RunAsPipeline(OrderedCommands* on, Context context,
+                                                  OwnedWords words) {
+    const auto pipeline = std::make_shared<redis::Pipeline>();
+    pipeline->context = context;
+    pipeline->Add(*context.command, std::vector<std::string_view>(words.begin(), words.end()));
+    co_await on->RunPipeline(pipeline);
+    if (pipeline->done()) co_return std::move(pipeline->out());
+    co_return co_await on->Run(std::move(context), std::move(words));
   }
   /// Sends all at once; their replies, as text.
   std::vector<std::string> Pipeline(Client& client, const std::vector<OwnedWords>& lines) {
@@ -264,7 +280,7 @@ class OrderedTest : public testing::Test {
   }
   std::string Raw(Client& client, const OwnedWords& words) {
     if (conversion_period != 0) ConvertAlongWith(words[0]);
-    Begin(client, words);
+    BeginOn(commands, client, words, /*pipelined=*/true);
     world.executor().Settle();
     EXPECT_TRUE(client.reply.has_value()) << words[0] << " has not answered";
     return client.reply.value_or("");
