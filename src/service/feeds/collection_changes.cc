@@ -8,6 +8,7 @@
 
 #include "model/kv/client_view.h"
 #include "model/redis/keys/key_record.h"
+#include "model/redis/keys/pack.h"
 
 namespace coterie::node {
 namespace {
@@ -15,6 +16,7 @@ namespace {
 namespace keys = redis::ordered;
 
 constexpr std::size_t kCollectionStepBytes = 256U << 10;
+constexpr std::size_t kPackedStepBytes = 32U << 10;  // up to 3,000 elements
 
 /// An absent collection has no identity.
 keys::KeyRecord CollectionIn(const std::optional<std::string>& head) {
@@ -44,11 +46,50 @@ feed::Change ChangeNamed(std::string record) {
   return change;
 }
 
+bool IsOfElements(std::string_view prefix) {
+  return prefix.starts_with(keys::OwnedPrefix('e', {}));
+}
+
+feed::Change OneSidedChange(std::string record, std::string value, bool removed) {
+  feed::Change change = ChangeNamed(std::move(record));
+  *(removed ? change.mutable_before() : change.mutable_after()) = std::move(value);
+  return change;
+}
+
+/// The elements that one revision's records held before and after it, by name.
+class ElementVersions {
+ public:
+  /// `stored` is the value of the record `name`, or a pack. It must outlive this.
+  void Add(bool after, bool packed, std::string_view name, std::string_view stored) {
+    const auto side = after ? &Versions::after : &Versions::before;
+    if (!packed) elements_[name].*side = stored;
+    for (keys::PackReader in(stored); packed && in.Next();) elements_[in.name()].*side = in.value();
+  }
+
+  /// `drops_equal`: elements were written only because they share a pack, or have left one.
+  std::vector<feed::Change> Changes(const std::string& prefix, bool drops_equal) const {
+    std::vector<feed::Change> changes;
+    for (const auto& [name, versions] : elements_) {
+      if (drops_equal && versions.before == versions.after) continue;
+      feed::Change& change = changes.emplace_back(ChangeNamed(std::string(prefix).append(name)));
+      if (versions.before) change.set_before(std::string(*versions.before));
+      if (versions.after) change.set_after(std::string(*versions.after));
+    }
+    return changes;
+  }
+
+ private:
+  struct Versions {
+    std::optional<std::string_view> before, after;
+  };
+  std::map<std::string_view, Versions> elements_;
+};
+
 }  // namespace
 
 CollectionChanges::CollectionChanges(std::vector<kv::StoredChange> stored) {
   std::map<std::string, kv::StoredChange> heads;  // by key
-  std::map<std::string_view, kv::StoredChange*> elements;
+  ByRecord elements;
   for (kv::StoredChange& change : stored) {
     const auto key = kv::KeyOfHead(change.record);
     if (!key) {
@@ -66,18 +107,7 @@ CollectionChanges::CollectionChanges(std::vector<kv::StoredChange> stored) {
     const keys::KeyRecord before = CollectionIn(head.before);
     const keys::KeyRecord after = CollectionIn(head.after);
     if (before.identity == after.identity) {
-      auto prefixes = ElementPrefixes(key, before);
-      prefixes.merge(ElementPrefixes(key, after));
-      for (const auto& [prefix, shown] : prefixes) {
-        for (auto at = elements.lower_bound(prefix);
-             at != elements.end() && at->first.starts_with(prefix); ++at) {
-          kv::StoredChange& element = *at->second;
-          feed::Change change = ChangeNamed(shown + element.record.substr(prefix.size()));
-          if (element.before) change.set_before(std::move(*element.before));
-          if (element.after) change.set_after(std::move(*element.after));
-          parts_.push_back({.change = std::move(change)});
-        }
-      }
+      AddChangedElements(key, head, elements);
     } else {
       AddAllElements(key, head, /*removed=*/true);
       AddAllElements(key, head, /*removed=*/false);
@@ -89,11 +119,48 @@ CollectionChanges::CollectionChanges(std::vector<kv::StoredChange> stored) {
   }
 }
 
+void CollectionChanges::AddChangedElements(const std::string& key, const kv::StoredChange& head,
+                                           const ByRecord& changed) {
+  using keys::Packing;
+  const keys::KeyRecord before = CollectionIn(head.before);
+  const keys::KeyRecord after = CollectionIn(head.after);
+  auto prefixes = ElementPrefixes(key, before);
+  prefixes.merge(ElementPrefixes(key, after));
+  for (const auto& [prefix, shown] : prefixes) {
+    const Packing was = IsOfElements(prefix) ? before.packing : Packing::kNone;
+    const Packing is = IsOfElements(prefix) ? after.packing : Packing::kNone;
+    ElementVersions versions;
+    if (was == Packing::kInline) versions.Add(false, true, {}, before.pack);
+    if (is == Packing::kInline) versions.Add(true, true, {}, after.pack);
+    for (auto at = changed.lower_bound(prefix);
+         at != changed.end() && at->first.starts_with(prefix); ++at) {
+      const kv::StoredChange& record = *at->second;
+      const std::string_view name = at->first.substr(prefix.size());
+      if (record.before) versions.Add(false, was == Packing::kChunks, name, *record.before);
+      if (record.after) versions.Add(true, is == Packing::kChunks, name, *record.after);
+    }
+    for (feed::Change& change : versions.Changes(shown, was != Packing::kNone)) {
+      parts_.push_back({.change = std::move(change)});
+    }
+  }
+}
+
 void CollectionChanges::AddAllElements(const std::string& key, const kv::StoredChange& head,
                                        bool removed) {
   const keys::KeyRecord collection = CollectionIn(removed ? head.before : head.after);
   for (const auto& [prefix, shown] : ElementPrefixes(key, collection)) {
-    parts_.push_back({.change = ChangeNamed(shown), .stored_prefix = prefix, .removed = removed});
+    if (collection.packing == keys::Packing::kInline) {
+      for (keys::PackReader in(collection.pack); in.Next();) {
+        parts_.push_back({.change = OneSidedChange(std::string(shown).append(in.name()),
+                                                   std::string(in.value()), removed)});
+      }
+      return;
+    }
+    parts_.push_back(
+        {.change = ChangeNamed(shown),
+         .stored_prefix = prefix,
+         .removed = removed,
+         .packed = collection.packing == keys::Packing::kChunks && IsOfElements(prefix)});
     parts_.back().progress.revision = removed ? head.revision - 1 : head.revision;
   }
 }
@@ -107,14 +174,20 @@ runtime::Task<Result<std::vector<feed::Change>>> CollectionChanges::Next(const K
   Part& part = parts_.front();
   KvScan scan{.key = part.stored_prefix,
               .range_end = keys::WithPrefix(part.stored_prefix).end,
-              .bytes_max = kCollectionStepBytes};
+              .bytes_max = part.packed ? kPackedStepBytes : kCollectionStepBytes};
   COT_CO_ASSIGN(KvClient::ScanStep step,
                 co_await keyspace->ScanCollections(std::move(scan), part.progress,
                                                    kv::CollectionRecords::kElements));
   for (auto& [record, value] : step.items) {
-    changes.push_back(ChangeNamed(part.change.key() + record.substr(part.stored_prefix.size())));
-    feed::Change& change = changes.back();
-    *(part.removed ? change.mutable_before() : change.mutable_after()) = std::move(value);
+    const auto add = [&](std::string_view name, std::string bytes) {
+      changes.push_back(OneSidedChange(std::string(part.change.key()).append(name),
+                                       std::move(bytes), part.removed));
+    };
+    if (part.packed) {
+      for (keys::PackReader in(value); in.Next();) add(in.name(), std::string(in.value()));
+    } else {
+      add(std::string_view(record).substr(part.stored_prefix.size()), std::move(value));
+    }
   }
   part.progress = std::move(step.progress);
   if (part.progress.done) parts_.pop_front();

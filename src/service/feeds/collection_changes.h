@@ -1,7 +1,9 @@
 #pragma once
 
 #include <deque>
+#include <map>
 #include <string>
+#include <string_view>
 #include <vector>
 
 #include "base/status.h"
@@ -32,9 +34,14 @@ class CollectionChanges {
     feed::Change change;
     std::string stored_prefix = {};
     bool removed = false;
+    bool packed = false;  ///< each record is a pack of elements
     kv::Store::VisitProgress progress = {};
   };
 
+  using ByRecord = std::map<std::string_view, kv::StoredChange*>;
+  /// For a collection that has kept its identity.
+  void AddChangedElements(const std::string& key, const kv::StoredChange& head,
+                          const ByRecord& changed);
   void AddAllElements(const std::string& key, const kv::StoredChange& head, bool removed);
 
   std::deque<Part> parts_;

@@ -23,7 +23,10 @@ constexpr Knob kRecordsPerStep{"redis.scan_step", 1000};
 Task<Status> RaftJobs::VisitAll(
     KeyRange range, kv::Revision revision, Instant deadline, WorkingMemory* memory,
     const std::string* reply,
-    std::function<void(std::string_view record, std::string_view value)> visit) {
+    std::function<void(std::string_view record, std::string_view value)> visit, bool of_packs) {
+  constexpr std::size_t kRecordsPerPack = 16;  // by what they cost
+  const std::size_t step =
+      of_packs ? (kRecordsPerStep.value() / kRecordsPerPack) + 1 : kRecordsPerStep.value();
   kv::Store::VisitProgress progress{.revision = revision, .next = {}};
   for (storage::ReadAttempts attempts; !progress.done;) {
     if (world_.Now() >= deadline) co_return Fail(ErrorCode::kTimedOut, "reading all keys");
@@ -35,10 +38,8 @@ Task<Status> RaftJobs::VisitAll(
       visit(record, value);
       return true;
     };
-    const Status visited = attempts.Run([&] {
-      return keyspace->store().VisitSome(range.begin, range.end, progress, kRecordsPerStep.value(),
-                                         each);
-    });
+    const Status visited = attempts.Run(
+        [&] { return keyspace->store().VisitSome(range.begin, range.end, progress, step, each); });
     if (ExceedsReplyLimit(*reply)) co_return std::unexpected(ReplyTooLarge());
     COT_CO_TRY(memory->Reserve(reply->capacity()));
     if (attempts.missed()) {

@@ -144,6 +144,7 @@ RaftJobs& OrderedCommands::State::Jobs(const placement::ClusterMap& map,
   found.shards = std::max<std::size_t>(served.shards.size(), 1);
   found.redis8 = HasFeature(map.active_version, Feature::kRedis8);
   found.entry_hashes = HasFeature(map.active_version, Feature::kRedisEntryHashes);
+  found.packs = HasFeature(map.active_version, Feature::kRedisPacking);
   found.forwards_no_touch = HasFeature(map.active_version, Feature::kRedisNoTouch);
   found.reports_missed = HasFeature(map.active_version, Feature::kRedisReservations);
   if (shard != ShardId()) {

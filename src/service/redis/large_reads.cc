@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "base/knob.h"
+#include "model/redis/keys/pack.h"
 #include "service/redis/raft.h"
 #include "service/redis/scan_attempts.h"
 
@@ -52,6 +53,7 @@ std::optional<Whole> WholeOf(const Job& job) {
 
 bool IsReadInSteps(const View::Object& object, const Whole& whole) {
   return object.type == whole.type && !object.long_values && !object.long_names &&
+         object.packing != Packing::kInline &&
          object.count >= static_cast<std::int64_t>(kLarge.value());
 }
 
@@ -61,15 +63,16 @@ void ReplyHead(Reply& reply, const Whole& whole, std::size_t count) {
   reply.Array(count);
 }
 
-/// Returns what the elements of the job's key lie under, and records the access.
-Identity AccessCollection(const kv::Store& store, View::Surroundings surroundings, const Job& job) {
+/// Returns what the job's key holds, and records the access.
+View::Object AccessCollection(const kv::Store& store, View::Surroundings surroundings,
+                              const Job& job) {
   const std::string& key = job.commands.front().words[1];
   Objects objects(store, surroundings);
   job.accesses.attempt = 0;
   objects.accesses = &job.accesses;
   objects.Find(key);
   if (objects.cache() != nullptr) objects.cache()->NoteRead(objects, key);
-  return objects.IdentityOf(key);
+  return objects.Find(key);
 }
 
 }  // namespace
@@ -108,7 +111,9 @@ Task<std::optional<std::string>> RaftJobs::ReadInSteps(const Job* job) {
     if (!ReadsMuch(*job)) co_return std::nullopt;
     const kv::Store& store = keyspace_()->store();
     const kv::Revision revision = store.revision();
-    const Identity owner = AccessCollection(store, surroundings(), *job);
+    const View::Object object = AccessCollection(store, surroundings(), *job);
+    if (object.type != whole.type) co_return std::nullopt;  // it has just expired
+    const Identity& owner = object.identity;
     if (job->shown != nullptr) *job->shown = static_cast<std::uint64_t>(revision);
     std::string body;
     Reply elements(body, job->protocol);
@@ -117,6 +122,10 @@ Task<std::optional<std::string>> RaftJobs::ReadInSteps(const Job* job) {
     const Status visited = co_await VisitAll(
         sorted ? Scores(owner) : Elements(owner), revision, scans.deadline, &scans.memory, &body,
         [&](std::string_view record, std::string_view value) {
+          if (object.packed()) {
+            for (PackReader in(value); in.Next(); ++count) elements.Bulk(in.value());
+            return;
+          }
           const std::string_view name = sorted ? std::string_view() : ElementOf(owner, record);
           const bool list = whole.type == ObjectType::kList;
           if (list && name.size() != sizeof(std::uint64_t)) return;  // not ours
@@ -124,7 +133,8 @@ Task<std::optional<std::string>> RaftJobs::ReadInSteps(const Job* job) {
           if (sorted) return elements.Bulk(ScoredOf(owner, record).member);
           if (whole.names) elements.Bulk(name);
           if (whole.values) elements.Bulk(value);
-        });
+        },
+        object.packed());
     if (!visited) {
       std::string().swap(body);
       ready = co_await scans.AwaitRetry(visited.error());

@@ -308,6 +308,7 @@ void RaftJobs::Prepare(Objects& objects, const kv::Store& store) const {
   objects.chunks_elements = chunks_elements;
   objects.redis8 = redis8;
   objects.entry_hashes = entry_hashes;
+  objects.packs = packs;
   objects.slots = slots;
   objects.chunks_strings = large_jobs;
   objects.leading_term = LeadingTerm();

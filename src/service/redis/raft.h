@@ -172,6 +172,7 @@ class RaftJobs {
   bool chunks_elements = false;    ///< Feature::kRedisLongElements is active
   bool redis8 = false;             ///< Feature::kRedis8 is active
   bool entry_hashes = false;       ///< Feature::kRedisEntryHashes is active
+  bool packs = false;              ///< Feature::kRedisPacking is active
   bool forwards_no_touch = false;  ///< Feature::kRedisNoTouch is active
   bool reports_missed = false;     ///< Feature::kRedisReservations is active; see Listen
   std::size_t shards = 1;          ///< of the keyspace
@@ -272,7 +273,8 @@ class RaftJobs {
   runtime::Task<Status> VisitAll(
       KeyRange range, kv::Revision revision, Instant deadline, WorkingMemory* memory,
       const std::string* reply,
-      std::function<void(std::string_view record, std::string_view value)> visit);
+      std::function<void(std::string_view record, std::string_view value)> visit,
+      bool of_packs = false);
   runtime::Task<Status> FindAll(kv::Revision revision, int protocol, Instant deadline,
                                 WorkingMemory* memory, AllFound* found);
   /// Of these keys, those that are gone now that they were looked for.

@@ -1,7 +1,7 @@
 coterie_library(coterie_model_redis_commands
   SOURCES bit_fields.cc bits.cc blocking_arguments.cc common_subsequence.cc counted_range.cc counts.cc cursors.cc element_records.cc encodings.cc field_expiry.cc functions.cc geo.cc
           geo_search.cc hashes.cc hyperloglogs.cc key_conversion.cc key_records.cc keys.cc known.cc kv.cc kv_scans.cc layout.cc list.cc list_searches.cc lists.cc notifications.cc
-          objects.cc pick.cc places.cc pops.cc ranks.cc scan.cc scripting.cc serialized.cc sets.cc sliced_run.cc sorted_sets.cc
+          objects.cc pack_chunks.cc packed_elements.cc pick.cc places.cc pops.cc ranks.cc scan.cc scripting.cc serialized.cc sets.cc sliced_run.cc sorted_sets.cc
           sorting.cc stream.cc stream_claims.cc stream_group.cc stream_groups.cc stream_id.cc stream_info.cc stream_reads.cc
           stream_words.cc streams.cc string_chunks.cc strings.cc tools.cc uncommitted_records.cc view.cc view_keys.cc view_ranges.cc
           access_table.cc cache_settings.cc cache_state.cc large_results.cc settings.cc

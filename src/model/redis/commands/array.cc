@@ -12,7 +12,8 @@ namespace coterie::redis::ordered {
 std::uint64_t Array::Length() const {
   if (count() == 0) return 0;
   const Identity owner = objects_.IdentityOf(key_);
-  const auto last = objects_.kv().Scan(Elements(owner), 1, KvTransaction::From::kLast);
+  const auto last =
+      objects_.RecordsOf(key_).ScanShort(Elements(owner), 1, KvTransaction::From::kLast);
   if (last.empty()) return 0;
   return std::min(DecodePosition(ElementOf(owner, last.front().record)), kEnd - 1) + 1;
 }
@@ -48,7 +49,7 @@ void Array::Visit(std::uint64_t from, std::uint64_t to, std::uint64_t expected,
 }
 
 bool Array::Set(std::uint64_t index, std::string_view value) {
-  return objects_.Put(key_, ObjectType::kArray, EncodePosition(index), std::string(value));
+  return objects_.Put(key_, ObjectType::kArray, EncodePosition(index), value);
 }
 
 std::uint64_t Array::Remove(std::uint64_t first, std::uint64_t last) {

@@ -3,6 +3,7 @@
 #include <utility>
 
 #include "model/redis/commands/mutants.h"
+#include "model/redis/commands/pack_chunks.h"
 
 namespace coterie::redis::ordered {
 namespace {
@@ -11,28 +12,37 @@ constexpr std::size_t kElementChunkBytes = std::size_t{256} << 10;
 
 }  // namespace
 
-bool ElementRecords::Contains(std::string_view name) const {
-  return kv_.Peek(ElementRecord(owner(), name)).has_value();
+std::optional<std::string_view> ElementRecords::Stored(std::string_view name) const {
+  if (!object_.packed()) {
+    const auto found = kv_.Peek(ElementRecord(owner(), name));
+    return found ? std::optional(found->value) : std::nullopt;
+  }
+  // A command may look up a million names, and must come to its budget.
+  kv_.AddWork(1);
+  kv_.Charge(name.size());
+  return object_.packing == Packing::kInline ? FindPacked(object_.pack, name) : chunks().Find(name);
 }
+
+std::string ElementRecords::ValueChunksOf(std::string_view name) const {
+  return ValueChunksPrefix(owner(), ElementOf(owner(), ElementRecord(owner(), name)));
+}
+
+bool ElementRecords::Contains(std::string_view name) const { return Stored(name).has_value(); }
 
 // The record of a long value is empty, and a value that really is empty has no chunks.
 std::optional<std::string> ElementRecords::Get(std::string_view name) const {
-  const std::string record = ElementRecord(owner(), name);
-  const auto found = kv_.Peek(record);
+  const auto found = Stored(name);
   if (!found) return std::nullopt;
-  std::string value(found->value);
-  if (object_.long_values && value.empty()) {
-    AppendChunks(ValueChunksPrefix(owner(), ElementOf(owner(), record)), value);
-  }
+  std::string value(*found);
+  if (object_.long_values && value.empty()) AppendChunks(ValueChunksOf(name), value);
   return value;
 }
 
 std::optional<std::size_t> ElementRecords::Length(std::string_view name) const {
-  const std::string record = ElementRecord(owner(), name);
-  const auto found = kv_.Peek(record);
+  const auto found = Stored(name);
   if (!found) return std::nullopt;
-  if (!object_.long_values || !found->value.empty()) return found->value.size();
-  const KeyRange chunks = WithPrefix(ValueChunksPrefix(owner(), ElementOf(owner(), record)));
+  if (!object_.long_values || !found->empty()) return found->size();
+  const KeyRange chunks = WithPrefix(ValueChunksOf(name));
   const auto last = kv_.Scan(chunks, 1, KvTransaction::From::kLast);
   if (last.empty()) return 0;
   const std::string_view number = std::string_view(last[0].record).substr(chunks.begin.size());
@@ -41,9 +51,14 @@ std::optional<std::size_t> ElementRecords::Length(std::string_view name) const {
 
 std::vector<KvTransaction::Entry> ElementRecords::Scan(const KeyRange& range, std::size_t max,
                                                        KvTransaction::From from) const {
-  auto entries = kv_.Scan(range, max, from);
+  auto entries = ScanShort(range, max, from);
   LoadValues(entries);
   return entries;
+}
+
+std::vector<KvTransaction::Entry> ElementRecords::ScanShort(const KeyRange& range, std::size_t max,
+                                                            KvTransaction::From from) const {
+  return object_.packed() ? ScanPacked(range, max, from) : kv_.Scan(range, max, from);
 }
 
 void ElementRecords::LoadValues(std::vector<KvTransaction::Entry>& entries) const {
@@ -62,39 +77,49 @@ std::string ElementRecords::FullName(std::string stored) const {
   return stored;
 }
 
-void ElementRecords::Insert(std::string_view name, std::string value) {
+void ElementRecords::Insert(std::string_view name, std::string_view value) {
+  if (PutPacked(name, value, /*last=*/false)) return;
   const std::string record = ElementRecord(owner(), name);
   const std::string_view stored = ElementOf(owner(), record);
   if (IsLongName(owner(), name)) {
     object_.long_names = true;
     PutChunks(NameChunksPrefix(owner(), stored), name.substr(kLongNameBytes));
   }
-  kv_.PutNew(record, ChunkIfLong(stored, std::move(value)));
+  kv_.PutNew(record, std::string(ChunkIfLong(stored, value)));
 }
 
-void ElementRecords::Replace(std::string_view name, std::string value) {
+void ElementRecords::Append(std::string_view name, std::string_view value) {
+  if (!PutPacked(name, value, /*last=*/true)) Insert(name, value);
+}
+
+void ElementRecords::Replace(std::string_view name, std::string_view value) {
+  if (!COT_ORDERED_MUTANT(kKeepOldChunks)) EraseValueChunks(name);
+  if (PutPacked(name, value, /*last=*/false)) return;
   const std::string record = ElementRecord(owner(), name);
-  const std::string_view stored = ElementOf(owner(), record);
-  if (!COT_ORDERED_MUTANT(kKeepOldChunks)) EraseValueChunks(stored);
-  kv_.Put(record, ChunkIfLong(stored, std::move(value)));
+  kv_.Put(record, std::string(ChunkIfLong(ElementOf(owner(), record), value)));
 }
 
 void ElementRecords::Erase(std::string_view name) {
+  EraseValueChunks(name);
+  if (object_.packed()) return ErasePacked(name, name);
   const std::string record = ElementRecord(owner(), name);
   const std::string_view stored = ElementOf(owner(), record);
   if (IsLongName(owner(), name)) kv_.Erase(WithPrefix(NameChunksPrefix(owner(), stored)));
-  EraseValueChunks(stored);
   kv_.Erase(record);
 }
 
 void ElementRecords::EraseBetween(std::string_view first, std::string_view last) {
-  kv_.Erase(KeyRange{ElementRecord(owner(), first), ElementRecord(owner(), last) + '\0'});
+  if (object_.packed()) {
+    ErasePacked(first, last);
+  } else {
+    kv_.Erase(KeyRange{ElementRecord(owner(), first), ElementRecord(owner(), last) + '\0'});
+  }
   if (!object_.long_values) return;
   kv_.Erase(KeyRange{ValueChunksPrefix(owner(), first),
                      WithPrefix(ValueChunksPrefix(owner(), last)).end});
 }
 
-std::string ElementRecords::ChunkIfLong(std::string_view name, std::string value) {
+std::string_view ElementRecords::ChunkIfLong(std::string_view name, std::string_view value) {
   const bool is_long =
       value.size() > kElementChunkBytes && name.size() + value.size() > kLongElementBytes;
   if (!is_long || !may_chunk_) return value;
@@ -124,7 +149,7 @@ void ElementRecords::AppendChunks(std::string prefix, std::string& out) const {
 
 void ElementRecords::EraseValueChunks(std::string_view name) {
   if (!object_.long_values) return;
-  std::string prefix = ValueChunksPrefix(owner(), name);
+  std::string prefix = ValueChunksOf(name);
   if (kv_.Peek(prefix + EncodePosition(0))) kv_.Erase(WithPrefix(std::move(prefix)));
 }
 

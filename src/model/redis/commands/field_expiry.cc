@@ -39,6 +39,7 @@ void Objects::SetFieldExpiry(std::string_view key, std::string_view field, std::
   if (!EraseDeadline(key, field) && at_ms == 0) return;
   Touch(key, object);
   if (at_ms != 0) {
+    RecordsOf(key).LeaveKeyRecord();  // so that a step of expiry writes few bytes for each field
     kv_.Put(DeadlineRecord(object.identity, field), EncodePosition(at_ms));
     kv_.Put(DueRecord(object.identity, at_ms, field), "");
   }

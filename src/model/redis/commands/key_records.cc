@@ -1,4 +1,6 @@
 // Keys in the Redis model: their key records, their identities and the deadline index.
+#include <algorithm>
+#include <cstring>
 #include <utility>
 
 #include "base/knob.h"
@@ -10,6 +12,7 @@ namespace {
 
 /// The records of a key with at most so many elements or chunks are erased together with the key.
 constexpr Knob kErasedWithKeyMax{"redis.erased_with_key", 16};
+constexpr std::size_t kPackRoom = 320;
 
 View::Object ObjectOfKeyRecord(std::string_view value) {
   View::Object object;
@@ -24,6 +27,10 @@ View::Object ObjectOfKeyRecord(std::string_view value) {
     object = {.type = ObjectType::kForeign, .inline_value = std::string(record->body)};
   } else {
     object = ObjectOfHeader(record->body);
+    if (object.type != ObjectType::kForeign) object.packing = record->packing;
+    // With room for the element that a command may add.
+    if (record->packing == Packing::kInline) object.pack.reserve(record->pack.size() + kPackRoom);
+    object.pack = record->pack;
   }
   object.expires_at_ms = record->expires_at_ms;
   object.fields_due_ms = record->fields_due_ms;
@@ -31,7 +38,7 @@ View::Object ObjectOfKeyRecord(std::string_view value) {
   return object;
 }
 
-std::string KeyRecordOf(const View::Object& object) {
+std::string KeyRecordOf(const View::Object& object, std::string_view pack) {
   KeyRecord record{.expires_at_ms = object.expires_at_ms,
                    .fields_due_ms = object.fields_due_ms,
                    .identity = object.identity.bytes(),
@@ -48,7 +55,48 @@ std::string KeyRecordOf(const View::Object& object) {
   const std::string body = EncodeHeader(header);
   record.type = static_cast<std::uint8_t>(object.type);
   record.body = body;
+  record.packing = object.packing;
+  record.pack = pack;
   return EncodeKeyRecord(record);
+}
+
+struct ByteChange {
+  std::size_t offset = 0;
+  std::size_t erased = 0;
+  std::string_view inserted;
+};
+
+/// What is left of both without their common beginning and end.
+ByteChange ChangeBetween(std::string_view old, std::string_view now) {
+  std::size_t offset = 0;
+  const auto strip = [&]<std::size_t Step>(bool front) {
+    while (std::min(old.size(), now.size()) >= Step &&
+           std::memcmp(&old[front ? 0 : old.size() - Step], &now[front ? 0 : now.size() - Step],
+                       Step) == 0) {
+      front ? old.remove_prefix(Step) : old.remove_suffix(Step);
+      front ? now.remove_prefix(Step) : now.remove_suffix(Step);
+      offset += front ? Step : 0;
+    }
+  };
+  for (const bool front : {true, false}) {
+    strip.operator()<256>(front);
+    strip.operator()<8>(front);
+    strip.operator()<1>(front);
+  }
+  return {offset, old.size(), now};
+}
+
+/// The header and the pack change apart, and one splice would span all that lies between them.
+void SpliceKeyRecord(KvTransaction& kv, std::string_view name, std::string_view stored,
+                     std::string_view stored_pack, const View::Object& object) {
+  const std::size_t pack_at = stored.size() - stored_pack.size();
+  const std::string front = KeyRecordOf(object, {});
+  const ByteChange header = ChangeBetween(stored.substr(0, pack_at), front);
+  const ByteChange pack = ChangeBetween(stored_pack, object.pack);
+  if (pack.erased != 0 || !pack.inserted.empty()) {
+    kv.Splice(name, pack_at + pack.offset, pack.erased, pack.inserted);
+  }
+  kv.Splice(name, header.offset, header.erased, header.inserted);
 }
 
 /// False: it has too many records, or some that its count does not include.
@@ -64,6 +112,12 @@ bool EraseIfSmall(KvTransaction& kv, const View::Object& object) {
   if (!counted || object.long_values || object.long_names || object.fields_due_ms != 0 ||
       std::cmp_greater(object.count, kErasedWithKeyMax.value())) {
     return false;
+  }
+  if (object.packed()) {
+    View::Object list = object;
+    ElementRecords(kv, list, false)
+        .EraseBetween(EncodePosition(list.list.first), EncodePosition(list.list.last));
+    return true;
   }
   KeyRange range = Elements(owner);
   if (object.type == ObjectType::kList) {
@@ -97,7 +151,7 @@ const KeyLayout& Objects::layout() {
 }
 
 View::Object Objects::LoadKeyRecord(const std::string& key) {
-  const auto found = kv_.Get(StringRecord(key));
+  const auto found = IsPlainKey(key) ? kv_.Get(key) : kv_.Get(StringRecord(key));
   if (!found) return {};
   Object object = ObjectOfKeyRecord(found->value);
   if (!Past(object.expires_at_ms)) return object;
@@ -105,24 +159,32 @@ View::Object Objects::LoadKeyRecord(const std::string& key) {
   return {};
 }
 
-void Objects::WriteKeyRecord(std::string_view key, const Object& object) {
-  const std::string name = StringRecord(key);
-  const auto found = kv_.Get(name);
-  const KeyRecord old = DecodeKeyRecord(found ? found->value : "").value_or(KeyRecord());
-  const bool exists = object.type == ObjectType::kString || object.type == ObjectType::kStream ||
-                      object.type == ObjectType::kForeign || object.count > 0;
-  const std::uint64_t due_ms =
-      exists ? KeyRecord::EarlierDeadline(object.expires_at_ms, object.fields_due_ms) : 0;
+void Objects::IndexDeadline(std::string_view key, const KeyRecord& old, const KeyRecord& now) {
+  const std::uint64_t due_ms = now.due_ms();
   if (old.due_ms() != 0 && old.due_ms() != due_ms && !COT_ORDERED_MUTANT(kKeepIndexRecord)) {
     kv_.Erase(DeadlineIndexRecord(old.due_ms(), key));
   }
   if (due_ms != 0 && due_ms != old.due_ms()) {
-    kv_.PutNew(DeadlineIndexRecord(due_ms, key), EncodePosition(object.expires_at_ms));
-  } else if (due_ms != 0 && object.expires_at_ms != old.expires_at_ms) {
-    kv_.Put(DeadlineIndexRecord(due_ms, key), EncodePosition(object.expires_at_ms));
+    kv_.PutNew(DeadlineIndexRecord(due_ms, key), EncodePosition(now.expires_at_ms));
+  } else if (due_ms != 0 && now.expires_at_ms != old.expires_at_ms) {
+    kv_.Put(DeadlineIndexRecord(due_ms, key), EncodePosition(now.expires_at_ms));
   }
-  if (exists) {
-    kv_.Put(name, KeyRecordOf(object));
+}
+
+void Objects::WriteKeyRecord(std::string_view key, const Object& object) {
+  const std::string escaped = IsPlainKey(key) ? std::string() : StringRecord(key);
+  const std::string_view name = escaped.empty() ? key : escaped;
+  const auto found = kv_.Get(name);
+  const KeyRecord old = DecodeKeyRecord(found ? found->value : "").value_or(KeyRecord());
+  const bool exists = object.type == ObjectType::kString || object.type == ObjectType::kStream ||
+                      object.type == ObjectType::kForeign || object.count > 0;
+  const KeyRecord deadlines{.expires_at_ms = object.expires_at_ms,
+                            .fields_due_ms = object.fields_due_ms};
+  IndexDeadline(key, old, exists ? deadlines : KeyRecord());
+  if (exists && found && old.packing == Packing::kInline && object.packing == Packing::kInline) {
+    SpliceKeyRecord(kv_, name, found->value, old.pack, object);
+  } else if (exists) {
+    kv_.Put(name, KeyRecordOf(object, object.pack));
   } else {
     kv_.Erase(name);
   }
@@ -140,6 +202,8 @@ View::Object& Objects::FindIdentified(std::string_view key) {
   if (object.type != ObjectType::kNone || !object.identity.empty()) return object;
   object.unstored = HasKeyRecord(key);
   object.identity = object.unstored ? NewIdentity(key) : Identity::OfName(key);
+  // During a conversion, COPY and RENAME may move a collection's records to the shared layout.
+  if (packs && layout().complete) object.packing = Packing::kInline;
   return object;
 }
 
@@ -151,6 +215,8 @@ Identity Objects::IdentityOf(std::string_view key) {
 
 void Objects::DropIdentity(const Object& object) {
   if (object.type == ObjectType::kNone || object.identity.empty()) return;
+  const bool has_others = object.type == ObjectType::kStream || object.type == ObjectType::kArray;
+  if (object.packing == Packing::kInline && !has_others) return;
   if (!object.unstored && EraseIfSmall(kv_, object)) return;
   const bool defers = !object.unstored && defers_removal;
   for (const KeyRange& range : OwnedRanges(object.identity)) {

@@ -51,7 +51,8 @@ void List::Push(End end, std::string_view value) {
   } else {
     ends.last = position = (ends.last / kStep + 1) * kStep;
   }
-  records().Insert(EncodePosition(position), std::string(value));
+  const std::string name = EncodePosition(position);
+  end == End::kTail ? records().Append(name, value) : records().Insert(name, value);
   objects_.PutList(key_, count + 1, ends);
 }
 
@@ -59,7 +60,7 @@ std::vector<List::Element> List::Between(std::uint64_t from, std::uint64_t to,
                                          std::int64_t max) const {
   if (from > to || max <= 0) return {};
   const KeyRange range{Record(from), Record(to) + '\0'};
-  return ElementsIn(objects_.kv().Scan(range, static_cast<std::size_t>(max)));
+  return ElementsIn(records().ScanShort(range, static_cast<std::size_t>(max)));
 }
 
 std::vector<List::Element> List::ElementsIn(std::vector<KvTransaction::Entry> entries) const {
@@ -76,8 +77,8 @@ std::vector<List::Element> List::ElementsIn(std::vector<KvTransaction::Entry> en
 std::vector<List::Element> List::Before(std::uint64_t end, std::int64_t n) const {
   const std::uint64_t first = now().list.first;
   if (end <= first || n <= 0) return {};
-  return ElementsIn(objects_.kv().Scan({Record(first), Record(end)}, static_cast<std::size_t>(n),
-                                       KvTransaction::From::kLast));
+  return ElementsIn(records().ScanShort({Record(first), Record(end)}, static_cast<std::size_t>(n),
+                                        KvTransaction::From::kLast));
 }
 
 std::vector<List::Element> List::From(std::int64_t index, std::int64_t max) const {
@@ -96,7 +97,27 @@ std::vector<List::Element> List::From(std::int64_t index, std::int64_t max) cons
     }
     return found;
   }
-  return ElementsIn(objects_.RecordsAt(Elements(now().identity), list.count, index, max));
+  return ElementsIn(RecordsAt(index, max));
+}
+
+std::vector<KvTransaction::Entry> List::RecordsAt(std::int64_t index, std::int64_t max) const {
+  const KeyRange all = Elements(now().identity);
+  return now().packed() ? records().At(all, index, max)
+                        : objects_.RecordsAt(all, size(), index, max);
+}
+
+std::optional<std::uint64_t> List::PositionAt(std::int64_t index) const {
+  if (index < 0 || index >= size()) return std::nullopt;
+  // Only etcd clients can take an element away behind the header's back.
+  if (even()) {
+    const std::uint64_t position = now().list.first + StepsOf(index);
+    const bool exists = now().packed() || records().Contains(EncodePosition(position));
+    return exists ? std::optional(position) : std::nullopt;
+  }
+  const auto found = RecordsAt(index, 1);
+  const std::string_view name = found.empty() ? "" : ElementOf(now().identity, found[0].record);
+  if (name.size() != sizeof(std::uint64_t)) return std::nullopt;
+  return DecodePosition(name);
 }
 
 std::vector<List::Element> List::At(End end, std::int64_t max) const {
@@ -120,9 +141,9 @@ void List::Drop(End end, std::int64_t n) {
     (head ? ends.first : ends.last) += head ? StepsOf(n) : std::uint64_t{} - StepsOf(n);
     return objects_.PutList(key_, count - n, ends);
   }
-  const auto next = From(head ? n : count - 1 - n, 1);  // who is at the end then
-  if (n == count || next.empty()) return objects_.Remove(key_);
-  const std::uint64_t at = next.front().position;
+  const auto next = PositionAt(head ? n : count - 1 - n);  // who is at the end then
+  if (!next) return objects_.Remove(key_);
+  const std::uint64_t at = *next;
   const std::uint64_t from = head ? ends.first : at + 1;
   const std::uint64_t to = head ? at - 1 : ends.last;
   if (ends.uneven > 0) {
@@ -141,19 +162,19 @@ void List::Visit(End from, const std::function<bool(const Element&)>& visit) con
   const ListEnds ends = now().list;
   const bool head = from == End::kHead;
   std::uint64_t at = head ? ends.first : ends.last + 1;
-  for (;;) {
-    const auto page = head ? Between(at, ends.last, static_cast<std::int64_t>(kPage.value()))
-                           : Before(at, static_cast<std::int64_t>(kPage.value()));
+  for (std::int64_t max = kFew;; max *= 4) {
+    max = std::min(max, static_cast<std::int64_t>(kPage.value()));
+    const auto page = head ? Between(at, ends.last, max) : Before(at, max);
     for (const Element& element : page) {
       if (!visit(element)) return;
     }
-    if (std::ssize(page) < static_cast<std::int64_t>(kPage.value())) return;
+    if (std::ssize(page) < max) return;
     at = page.back().position + (head ? 1 : 0);
   }
 }
 
 void List::Set(std::uint64_t position, std::string_view value) {
-  records().Replace(EncodePosition(position), std::string(value));
+  records().Replace(EncodePosition(position), value);
   Touch();
 }
 
@@ -172,8 +193,10 @@ std::vector<ListSearches::Match> List::Matches(End from, std::string_view value,
   const std::int64_t revision = objects_.kv().Revision(head_record);
   const auto inline_max = static_cast<std::int64_t>(ListSearches::kWorthIt.value());
   const bool apart = counts != nullptr && count > inline_max && revision > 0 &&
-                     !now().long_values && !counts->searches.IsVain(key_, value);
-  const auto* const known = apart ? counts->searches.Find(key_, value, revision) : nullptr;
+                     !now().long_values && now().packing != Packing::kInline &&
+                     !counts->searches.IsVain(key_, value);
+  const ListSearches::Limits limits{.from_tail = !head, .matches = max, .compared = compared_max};
+  const auto* const known = apart ? counts->searches.Find(key_, value, revision, limits) : nullptr;
   std::vector<ListSearches::Match> found;
   std::uint64_t compared = 0;
   const auto enough = [&] {
@@ -192,7 +215,11 @@ std::vector<ListSearches::Match> List::Matches(End from, std::string_view value,
                            .value = std::string(value),
                            .revision = revision,
                            .head_record = head_record,
-                           .owner = now().identity});
+                           .owner = now().identity,
+                           .limits = limits,
+                           .packed = now().packed(),
+                           .count = count,
+                           .ends = now().list});
     objects_.uncounted = Elements(now().identity);
     return {};
   }
@@ -227,7 +254,7 @@ void List::Insert(std::uint64_t position, bool behind, std::string_view value) {
   const std::uint64_t at = upper - lower > 1 ? lower + (upper - lower) / 2 : MakeRoom(upper);
   ListEnds ends = now().list;
   ends.uneven += IsUneven(at) ? 1 : 0;
-  records().Insert(EncodePosition(at), std::string(value));
+  records().Insert(EncodePosition(at), value);
   objects_.PutList(key_, size() + 1, ends);
 }
 
@@ -261,7 +288,7 @@ std::uint64_t List::MakeRoom(std::uint64_t upper) {
     for (std::size_t i = 0; i < run.size(); ++i) {
       run[i].position = low + (i < place ? i : i + 1) * step;
       ends.uneven += IsUneven(run[i].position) ? 1 : 0;
-      records().Insert(EncodePosition(run[i].position), std::move(run[i].value));
+      records().Insert(EncodePosition(run[i].position), run[i].value);
     }
     if (first) ends.first = run.front().position;
     if (last) ends.last = run.back().position;

@@ -2,6 +2,7 @@
 
 #include <cstdint>
 #include <functional>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -14,8 +15,8 @@ namespace coterie::redis::ordered {
 /// The list at one key of a view. What changes or reads it near an end costs no more than that.
 ///
 /// The n-th element is found by its position as long as all are where they were pushed. LREM leaves
-/// a gap between positions, LINSERT goes into one: then it is looked for from the nearer end, or,
-/// in the middle of a long list, by `counts.h`, until what lies uneven has been popped.
+/// a gap between positions, LINSERT goes into one: until what lies uneven has been popped, it is
+/// then found by the counts of `pack_chunks.h`, or in a list without packs by those of `counts.h`.
 class List {
  public:
   enum class End : std::uint8_t { kHead, kTail };
@@ -34,6 +35,8 @@ class List {
   void Push(End end, std::string_view value);
   /// Up to `max` elements from the `index`-th on, in order.
   std::vector<Element> From(std::int64_t index, std::int64_t max) const;
+  /// Of the `index`-th element.
+  std::optional<std::uint64_t> PositionAt(std::int64_t index) const;
   /// Those at an end, up to `max`, the outermost first.
   std::vector<Element> At(End end, std::int64_t max) const;
   /// Removes the `n` elements at an end.
@@ -58,10 +61,12 @@ class List {
   const View::Object& now() const { return objects_.Find(key_); }
   /// All are at multiples of kStep, without a gap.
   bool even() const;
-  ElementRecords records() const { return objects_.RecordsOf(key_); }
+  ElementRecords records() const { return objects_.RecordsOf(key_, ObjectType::kList); }
   std::string Record(std::uint64_t position) const;
   /// The first `max` elements from one position to another.
   std::vector<Element> Between(std::uint64_t from, std::uint64_t to, std::int64_t max) const;
+  /// From, for a list that is not even, and without long values.
+  std::vector<KvTransaction::Entry> RecordsAt(std::int64_t index, std::int64_t max) const;
   std::vector<Element> ElementsIn(std::vector<KvTransaction::Entry> entries) const;
   /// Up to `n` elements in front of `end`, the nearest first.
   std::vector<Element> Before(std::uint64_t end, std::int64_t n) const;

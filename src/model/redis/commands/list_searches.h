@@ -3,6 +3,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <list>
+#include <memory>
 #include <optional>
 #include <string>
 #include <string_view>
@@ -29,10 +30,16 @@ class ListSearches {
     std::uint64_t position = 0;
     std::int64_t index = 0;  ///< from the head
   };
-  /// All of them in order, in the list whose header was last written at `revision`; nullptr: they
-  /// have to be looked for. Valid until the next Look.
+  /// When a search may stop. 0: no limit.
+  struct Limits {
+    bool from_tail = false;
+    std::uint64_t matches = 0;
+    std::uint64_t compared = 0;
+  };
+  /// At least those within `limits`, in order, in the list whose header was last written at
+  /// `revision`; nullptr: they have to be looked for. Valid until the next Look.
   const std::vector<Match>* Find(std::string_view key, std::string_view value,
-                                 std::int64_t revision);
+                                 std::int64_t revision, Limits limits);
   /// Whether it was looked for several times of late, and each time the list had changed by then.
   bool IsVain(std::string_view key, std::string_view value) const;
   /// Whether it is in these elements that something is wanted.
@@ -44,10 +51,20 @@ class ListSearches {
     std::int64_t revision = 0;
     std::string head_record;  ///< that has `revision`
     Identity owner;
+    Limits limits;
+    bool packed = false;
+    std::int64_t count = 0;
+    ListEnds ends;
+    /// A search from the tail reads ever longer ends of the list. This is their span of positions.
+    std::uint64_t window = 4 * kWorthIt.value() * ListEnds::kStep;
+    bool whole = false;  ///< it has read all elements
     kv::Store::VisitProgress progress = {};
+    std::shared_ptr<const void> pin = {};  ///< keeps the revision between windows
     std::int64_t looked_at = 0;
     std::vector<Match> matches = {};
     bool used = false;
+
+    bool Satisfies(Limits wanted) const;
   };
   /// It is to be run next.
   void Want(Search search) { wanted_ = std::move(search); }

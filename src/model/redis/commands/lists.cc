@@ -105,26 +105,14 @@ void LTrim(const Call& call) {
   list.Drop(End::kHead, span->first);
 }
 
-/// The element that words[2] is the index of; nullopt with the answer written: null, or `none`.
-std::optional<List::Element> Indexed(const Call& call, std::string_view none) {
-  const auto index = ParseInteger(call[2]);
-  if (!index) return call.NotInteger(), std::nullopt;
-  const List list(call.objects(), call[1]);
-  auto found = list.From(IndexIn(list.size(), *index), 1);
-  if (!found.empty()) return std::move(found.front());
-  if (none.empty()) {
-    call.reply.Null();
-  } else {
-    call.reply.Error(none);
-  }
-  return std::nullopt;
-}
-
 void LIndex(const Call& call) {
   if (call.view.Find(call[1]).type == ObjectType::kNone) return call.reply.Null();
   if (!IsList(call, call[1])) return;
-  const auto element = Indexed(call, "");
-  if (element) call.reply.Bulk(element->value);
+  const auto index = ParseInteger(call[2]);
+  if (!index) return call.NotInteger();
+  const List list(call.objects(), call[1]);
+  const auto found = list.From(IndexIn(list.size(), *index), 1);
+  found.empty() ? call.reply.Null() : call.reply.Bulk(found.front().value);
 }
 
 void LSet(const Call& call) {
@@ -132,9 +120,12 @@ void LSet(const Call& call) {
     return call.reply.Error("ERR no such key");
   }
   if (!IsList(call, call[1])) return;
-  const auto element = Indexed(call, "ERR index out of range");
-  if (!element) return;
-  List(call.objects(), call[1]).Set(element->position, call[3]);
+  const auto index = ParseInteger(call[2]);
+  if (!index) return call.NotInteger();
+  List list(call.objects(), call[1]);
+  const auto position = list.PositionAt(IndexIn(list.size(), *index));
+  if (!position) return call.reply.Error("ERR index out of range");
+  list.Set(*position, call[3]);
   call.reply.Ok();
 }
 

@@ -46,9 +46,16 @@ View::Object& Objects::FindMutable(std::string_view key) {
 
 const View::Object& Objects::Find(std::string_view key) { return FindMutable(key); }
 
-const View::Object* Objects::Loaded(std::string_view key) const {
+const View::Object* Objects::Loaded(std::string_view key) {
   const auto found = objects_.find(key);
-  return found == objects_.end() ? nullptr : &found->second;
+  if (found != objects_.end()) return &found->second;
+  if (!unlisted_string_ || !IsPlainKey(key)) return nullptr;
+  const auto stored = kv_.Peek(key);
+  const auto record =
+      stored && stored->mod_revision == 0 ? DecodeKeyRecord(stored->value) : std::nullopt;
+  if (!record || !record->is_string()) return nullptr;
+  unlisted_string_->expires_at_ms = record->expires_at_ms;
+  return &*unlisted_string_;
 }
 
 void Objects::ForgetObjects() {
@@ -219,8 +226,8 @@ void Objects::WriteHeader(std::string_view key, const Object& object) {
   if (kv_.Get(ExpiryRecord(key))) kv_.Erase(ExpiryRecord(key));
 }
 
-ElementRecords Objects::RecordsOf(std::string_view key) {
-  return {kv_, FindIdentified(key), chunks_elements || HasKeyRecord(key)};
+ElementRecords Objects::RecordsOf(std::string_view key, ObjectType creates) {
+  return {kv_, FindIdentified(key), chunks_elements || HasKeyRecord(key), creates};
 }
 
 std::optional<std::string> Objects::Get(std::string_view key, std::string_view element) {
@@ -234,13 +241,14 @@ bool Objects::Contains(std::string_view key, std::string_view element) {
 
 std::vector<Objects::Element> Objects::Elements(std::string_view key,
                                                 std::optional<std::string_view> after,
-                                                std::size_t max) {
+                                                std::size_t max, bool long_values) {
   std::vector<Element> out;
   if (Find(key).count == 0) return out;
   const ElementRecords records = RecordsOf(key);
   KeyRange range = ordered::Elements(records.owner());
   if (after) range.begin = ElementRecord(records.owner(), *after) + '\0';
-  auto entries = records.Scan(range, max);
+  auto entries = records.ScanShort(range, max);
+  if (long_values) records.LoadValues(entries);
   out.reserve(entries.size());
   for (auto& entry : entries) {
     kv_.Tick();
@@ -251,7 +259,7 @@ std::vector<Objects::Element> Objects::Elements(std::string_view key,
 }
 
 bool Objects::Put(std::string_view key, ObjectType type, std::string_view element,
-                  std::string value) {
+                  std::string_view value) {
   Object& object = FindMutable(key);
   COT_ASSERT(object.type == ObjectType::kNone || object.type == type);
   Touch(key, object);
@@ -259,7 +267,7 @@ bool Objects::Put(std::string_view key, ObjectType type, std::string_view elemen
   const bool added = object.count == 0 || !records.Contains(element);
   object.type = type;
   object.count += added ? 1 : 0;
-  added ? records.Insert(element, std::move(value)) : records.Replace(element, std::move(value));
+  added ? records.Insert(element, value) : records.Replace(element, value);
   WriteHeader(key, object);
   return added;
 }
@@ -288,7 +296,9 @@ std::optional<double> Objects::Score(std::string_view key, std::string_view memb
 bool Objects::PutScore(std::string_view key, std::string_view member, double score) {
   const auto old = Score(key, member);
   if (old && *old == score) return false;
-  const Identity& owner = FindIdentified(key).identity;
+  if (!old) RecordsOf(key).MakeRoomFor(member, EncodeScore(score));
+  if (Find(key).packed()) return Put(key, ObjectType::kSortedSet, member, EncodeScore(score));
+  const Identity& owner = Find(key).identity;
   if (old) WriteScore(owner, ScoreRecord(owner, *old, member), false);
   if (IsLongName(owner, member)) {
     // Their digests would order two such members, instead of their bytes.
@@ -305,6 +315,7 @@ bool Objects::PutScore(std::string_view key, std::string_view member, double sco
 }
 
 bool Objects::RemoveMember(std::string_view key, std::string_view member) {
+  if (Find(key).packed()) return Remove(key, member);
   const auto old = Score(key, member);
   if (!old) return false;
   const Identity& owner = Find(key).identity;

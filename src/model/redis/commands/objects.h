@@ -38,6 +38,8 @@ class Objects final : public View {
   // View
   const Object& Find(std::string_view key) override;
   void PutString(std::string_view key, std::string value, std::uint64_t expires_at_ms) override;
+  void SetString(std::string_view key, std::string_view value,
+                 std::optional<std::uint64_t> expires_at_ms) override;
   void SetExpiry(std::string_view key, std::uint64_t expires_at_ms) override;
   void Remove(std::string_view key) override;
   std::optional<std::string_view> StringOf(std::string_view key) override;
@@ -46,8 +48,9 @@ class Objects final : public View {
   Objects* objects() override { return this; }
   void Refuse(Error error) override { kv_.Refuse(std::move(error)); }
 
-  /// The object, if this transaction has found the key; else null. It reads nothing.
-  const Object* Loaded(std::string_view key) const;
+  /// The object, if this transaction has found the key; else null. A string may lack its value.
+  /// Valid until the next call.
+  const Object* Loaded(std::string_view key);
 
   // The layout.
   /// Whether the records are those of a store of the Redis model, which may still be converting.
@@ -63,7 +66,8 @@ class Objects final : public View {
   /// that the collection gets if this transaction creates it. Removing the key changes it.
   Identity IdentityOf(std::string_view key);
   /// Requires: the key holds a collection, or nothing. Valid until the key is removed.
-  ElementRecords RecordsOf(std::string_view key);
+  /// `creates`: the type that a missing key is about to get.
+  ElementRecords RecordsOf(std::string_view key, ObjectType creates = ObjectType::kNone);
   /// Renames a key without touching its elements, and replaces what `to` holds. False: one of the
   /// two is in the shared layout, and nothing was done. Requires: `from` exists and is not `to`.
   bool MoveKeyRecord(std::string_view from, std::string_view to);
@@ -76,10 +80,11 @@ class Objects final : public View {
   std::optional<std::string> Get(std::string_view key, std::string_view element);
   bool Contains(std::string_view key, std::string_view element);
   /// Up to `max` (0: all) elements greater than `after`, or from the first one on, in order.
+  /// Without `long_values`, values that lie in chunks are left empty.
   std::vector<Element> Elements(std::string_view key, std::optional<std::string_view> after = {},
-                                std::size_t max = 0);
+                                std::size_t max = 0, bool long_values = true);
   /// True if the element is new.
-  bool Put(std::string_view key, ObjectType type, std::string_view element, std::string value);
+  bool Put(std::string_view key, ObjectType type, std::string_view element, std::string_view value);
   /// True if it was there.
   bool Remove(std::string_view key, std::string_view element);
 
@@ -192,6 +197,9 @@ class Objects final : public View {
   /// The term in which this node leads; 0: it does not.
   Term leading_term;
 
+  /// Feature::kRedisPacking is active, so new collections are packed.
+  bool packs = false;
+
   /// Whether the elements of a large collection that is deleted are left to CollectGarbage.
   bool defers_removal = false;
   bool deferred_removal = false;  ///< that has happened
@@ -221,6 +229,8 @@ class Objects final : public View {
   Object LoadKeyRecord(const std::string& key);
   /// Erases the record of a key without elements, and keeps the deadline index in step.
   void WriteKeyRecord(std::string_view key, const Object& object);
+  /// `now` has no deadlines if the key is removed.
+  void IndexDeadline(std::string_view key, const KeyRecord& old, const KeyRecord& now);
   Identity NewIdentity(std::string_view key);
   /// FindMutable, which also gives a missing key the identity of the collection that it may become.
   Object& FindIdentified(std::string_view key);
@@ -274,6 +284,8 @@ class Objects final : public View {
   std::optional<KeyLayout> layout_;
   std::optional<std::uint64_t> next_identity_;
   std::unordered_map<std::string, Object, KeyHash, std::equal_to<>> objects_;  // never iterated
+  /// Stands for the strings that SetString has written without adding them to `objects_`.
+  std::optional<Object> unlisted_string_;
   std::map<std::string, std::string, std::less<>> whole_strings_;  // read from their chunks
   /// By the range's first record; null after the first query.
   std::map<std::string, std::unique_ptr<CountedRange>> own_counts_;

@@ -27,7 +27,8 @@ std::optional<std::string> DrawElementName(Objects& objects, std::string_view ke
                                            std::int64_t size) {
   const Identity owner = objects.IdentityOf(key);
   const KeyRange range = Elements(owner);
-  if (objects.counts() == nullptr) {
+  const bool packed = objects.Find(key).packed();
+  if (!packed && objects.counts() == nullptr) {
     const auto read = [&](std::optional<std::string_view> after, std::size_t max) {
       std::vector<std::string> names;
       for (auto& element : objects.Elements(key, after, max))
@@ -35,12 +36,14 @@ std::optional<std::string> DrawElementName(Objects& objects, std::string_view ke
       return names;
     };
     if (auto name = DrawByIndex(objects, range, static_cast<std::size_t>(size), read)) return name;
-  } else if (std::cmp_greater_equal(size, Counts::kWorthIt.value())) {
+  } else if (!packed && std::cmp_greater_equal(size, Counts::kWorthIt.value())) {
     // Before the draw: running again only for some ranks would favor the others.
     if (objects.counts()->Find(range) == nullptr && objects.RequestCount(range, size))
       return std::nullopt;
   }
-  const auto found = objects.RecordsAt(range, size, objects.random().Between(0, size - 1), 1);
+  const std::int64_t rank = objects.random().Between(0, size - 1);
+  const auto found =
+      packed ? objects.RecordsOf(key).At(range, rank, 1) : objects.RecordsAt(range, size, rank, 1);
   if (found.empty()) return std::nullopt;
   return std::string(ElementOf(owner, found.front().record));
 }

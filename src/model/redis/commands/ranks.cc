@@ -146,7 +146,7 @@ std::vector<Scored> Objects::Scores(std::string_view key, std::string from, std:
   if (!from.empty()) range.begin = std::move(from);
   if (!to.empty()) range.end = std::move(to);
   if (range.begin >= range.end) return {};
-  return ScoredIn(key, kv_.Scan(range, max, side));
+  return ScoredIn(key, RecordsOf(key).ScanShort(range, max, side));
 }
 
 std::int64_t Objects::CountScores(std::string_view key, std::string from, std::string to) {
@@ -155,6 +155,7 @@ std::int64_t Objects::CountScores(std::string_view key, std::string from, std::s
   const KeyRange range{from.empty() ? all.begin : std::move(from),
                        to.empty() ? all.end : std::move(to)};
   if (count == 0 || range.begin >= range.end) return 0;
+  if (Find(key).packed()) return RecordsOf(key).Count(range);
   // Where few are asked for the whole need not be counted.
   if (counts() == nullptr || count < CountedFrom() || counts()->Find(all) == nullptr) {
     const auto some = std::ssize(kv_.Scan(range, Counts::kWorthIt.value() / 4));
@@ -166,11 +167,15 @@ std::int64_t Objects::CountScores(std::string_view key, std::string from, std::s
 std::vector<Scored> Objects::ScoresAt(std::string_view key, std::int64_t first, std::int64_t max) {
   const Object& object = Find(key);
   if (object.count == 0) return {};
+  if (object.packed()) {
+    return ScoredIn(key, RecordsOf(key).At(ordered::Scores(object.identity), first, max));
+  }
   return ScoredIn(key, RecordsAt(ordered::Scores(object.identity), object.count, first, max));
 }
 
 std::int64_t Objects::Rank(std::string_view key, double score, std::string_view member) {
   const Object& object = Find(key);
+  if (object.packed()) return CountScores(key, "", ScoreRecord(object.identity, score, member));
   return CountBefore(ordered::Scores(object.identity), object.count,
                      ScoreRecord(object.identity, score, member));
 }

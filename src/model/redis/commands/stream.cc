@@ -17,18 +17,34 @@ constexpr std::int64_t kFew = 4;
 void Stream::Append(StreamId id, Words fields) {
   const std::int64_t count = size();
   StreamState state = this->state();
+  std::size_t bytes = 0;
+  for (const std::string_view word : fields) bytes += word.size() + sizeof(std::uint32_t);
   std::string words;
+  words.reserve(bytes);
   for (const std::string_view word : fields) PutLengthPrefixed(words, word);
-  objects_.RecordsOf(key_).Insert(EncodeStreamId(id), std::move(words));
+  objects_.RecordsOf(key_, ObjectType::kStream).Append(EncodeStreamId(id), words);
   state.last = id;
   if (count == 0) state.first = id;
   ++state.added;
   objects_.PutStream(key_, count + 1, state);
 }
 
+std::vector<StreamId> Stream::FirstIds(StreamId last, std::size_t max) const {
+  std::vector<StreamId> ids;
+  if (size() == 0 || state().first > last) return ids;
+  const ElementRecords records = objects_.RecordsOf(key_);
+  const KeyRange range{ElementRecord(records.owner(), EncodeStreamId(state().first)),
+                       ElementRecord(records.owner(), EncodeStreamId(last)) + '\0'};
+  for (const auto& entry : records.ScanShort(range, max)) {
+    if (const auto id = DecodeStreamId(ElementOf(records.owner(), entry.record)))
+      ids.push_back(*id);
+  }
+  return ids;
+}
+
 void Stream::PutShorter(std::int64_t size, StreamState state) {
-  const auto first = Between({}, kLastStreamId, 1);
-  state.first = size <= 0 || first.empty() ? StreamId{} : first.front().id;
+  const auto first = FirstIds(kLastStreamId, 1);
+  state.first = size <= 0 || first.empty() ? StreamId{} : first.front();
   objects_.PutStream(key_, std::max<std::int64_t>(size, 0), state);
 }
 
@@ -53,18 +69,18 @@ void Stream::DropFirst(std::int64_t n) {
     records.EraseBetween(EncodeStreamId({}), EncodeStreamId(kLastStreamId));
     return PutShorter(0, state());
   }
-  const auto gone = Between({}, kLastStreamId, static_cast<std::size_t>(n));
+  const auto gone = FirstIds(kLastStreamId, static_cast<std::size_t>(n));
   if (n <= kFew) {
-    for (const Entry& entry : gone) records.Erase(EncodeStreamId(entry.id));
+    for (const StreamId id : gone) records.Erase(EncodeStreamId(id));
   } else if (!gone.empty()) {
-    records.EraseBetween(EncodeStreamId(gone.front().id), EncodeStreamId(gone.back().id));
+    records.EraseBetween(EncodeStreamId(gone.front()), EncodeStreamId(gone.back()));
   }
   PutShorter(count - n, state());
 }
 
 std::int64_t Stream::CountBefore(StreamId id, std::size_t max) const {
   const auto last = Previous(id);
-  return last ? std::ssize(Between({}, *last, max)) : 0;
+  return last ? std::ssize(FirstIds(*last, max)) : 0;
 }
 
 std::vector<Stream::Entry> Stream::Between(StreamId first, StreamId last, std::size_t max,

@@ -45,6 +45,8 @@ class Stream {
   std::optional<Entry> Find(StreamId id) const;
 
  private:
+  /// Of the first `max` (0: all) entries up to `last`. It reads no long values.
+  std::vector<StreamId> FirstIds(StreamId last, std::size_t max) const;
   /// After entries at the head have gone.
   void PutShorter(std::int64_t size, StreamState state);
 

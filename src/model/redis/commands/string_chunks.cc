@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "base/knob.h"
+#include "model/redis/commands/cache_state.h"
 #include "model/redis/commands/mutants.h"
 #include "model/redis/commands/objects.h"
 
@@ -109,12 +110,32 @@ void Objects::MoveToChunks(std::string_view key, Object& object) {
   const std::string value = std::exchange(object.inline_value, {});
   object.identity = NewIdentity(key);
   object.unstored = true;
+  object.packing = Packing::kNone;
   object.chunk_shift = StringChunkShift();
   WriteChunks(kv_, object, {.offset = 0, .bytes = value});
 }
 
 void Objects::ChunkIfLong(std::string_view key, Object& object) {
   if (object.inline_value.size() > kInlineStringBytesMax.value()) MoveToChunks(key, object);
+}
+
+// A short string that replaces one, or nothing, needs no Object: its only copy is the new record.
+void Objects::SetString(std::string_view key, std::string_view value,
+                        std::optional<std::uint64_t> expires_at_ms) {
+  const bool observed = events() != 0 || (cache() != nullptr && cache()->counts_only_changes());
+  if (observed || !IsPlainKey(key) || value.size() > kInlineStringBytesMax.value() ||
+      Past(expires_at_ms.value_or(0)) || !layout().complete || objects_.contains(key)) {
+    return View::SetString(key, value, expires_at_ms);
+  }
+  const auto found = kv_.Get(key);
+  const auto old = found ? DecodeKeyRecord(found->value) : KeyRecord();
+  if (!old || !old->identity.empty() || Past(old->expires_at_ms)) {
+    return View::SetString(key, value, expires_at_ms);
+  }
+  const KeyRecord now{.expires_at_ms = expires_at_ms.value_or(old->expires_at_ms), .body = value};
+  IndexDeadline(key, *old, now);
+  kv_.Put(key, EncodeKeyRecord(now));
+  if (!unlisted_string_) unlisted_string_ = Object{.type = ObjectType::kString};
 }
 
 void Objects::PutStringRecord(std::string_view key, Object& object, std::string value,

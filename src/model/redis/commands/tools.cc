@@ -6,6 +6,7 @@
 #include "model/redis/commands/cache_state.h"
 #include "model/redis/commands/memory_usage.h"
 #include "model/redis/commands/objects.h"
+#include "model/redis/commands/pack_chunks.h"
 #include "model/redis/commands/settings.h"
 #include "model/redis/reply/text.h"
 
@@ -20,11 +21,19 @@ std::int64_t BytesOf(const std::string& record, std::size_t value) {
 std::int64_t BytesOfElements(Objects& objects, std::string_view key, const View::Object& object,
                              std::int64_t samples) {
   constexpr std::int64_t kSamplesMax = 100'000;
+  if (object.packing == Packing::kInline) return std::ssize(object.pack);
   if (samples == 0 || samples > kSamplesMax) samples = kSamplesMax;
   const auto elements = objects.Elements(key, {}, static_cast<std::size_t>(samples));
   if (elements.empty()) return 0;
   std::int64_t bytes = 0;
   for (const auto& [name, value] : elements) {
+    if (object.packed()) {  // with its share of a chunk's record
+      const std::size_t packed = PackedBytes(name, value);
+      const auto sharing = std::max<std::size_t>(kPackBytesMax.value() / packed, 1);
+      bytes += BytesOf(ElementRecord(object.identity, name), sharing * packed) /
+               static_cast<std::int64_t>(sharing);
+      continue;
+    }
     bytes += BytesOf(ElementRecord(object.identity, name), value.size());
     if (object.type == ObjectType::kSortedSet)
       bytes += BytesOf(ScoreRecord(object.identity, 0, name), 0);

@@ -48,8 +48,11 @@ class View : public KeyView {
     bool long_values = false;         ///< see Header
     bool long_names = false;
     bool unstored = false;  ///< this transaction has generated the identity
+    Packing packing = Packing::kNone;
+    std::string pack = {};  ///< see KeyRecord
 
     bool chunked() const { return chunk_shift != 0; }
+    bool packed() const { return packing != Packing::kNone; }
     /// Of a string.
     std::size_t length() const { return chunked() ? chunked_bytes : inline_value.size(); }
     std::size_t chunks() const {
@@ -112,7 +115,7 @@ class View : public KeyView {
   bool Change(std::string_view key, const std::function<void()>& make) final;
   bool Delete(std::string_view key) final;
   void SetString(std::string_view key, std::string_view value,
-                 std::optional<std::uint64_t> expires_at_ms) final;
+                 std::optional<std::uint64_t> expires_at_ms) override;
   bool SetField(std::string_view key, std::string_view field, std::string_view value) final;
   bool AddMember(std::string_view key, std::string_view member) final;
   void SetScore(std::string_view key, std::string_view member, double score) final;

@@ -117,7 +117,7 @@ void View::SetString(std::string_view key, std::string_view value,
 }
 
 bool View::SetField(std::string_view key, std::string_view field, std::string_view value) {
-  const bool fresh = objects()->Put(key, ObjectType::kHash, field, std::string(value));
+  const bool fresh = objects()->Put(key, ObjectType::kHash, field, value);
   if (!fresh && !COT_ORDERED_MUTANT(kKeepDeadline)) objects()->SetFieldExpiry(key, field, 0);
   return fresh;
 }

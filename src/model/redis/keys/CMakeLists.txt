@@ -1,1 +1,1 @@
-coterie_library(coterie_model_redis_keys SOURCES key_record.cc DEPS coterie_base)
+coterie_library(coterie_model_redis_keys SOURCES key_record.cc pack.cc DEPS coterie_base)

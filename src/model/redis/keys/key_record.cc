@@ -15,7 +15,7 @@ constexpr std::size_t kSectionBytes = kReservedPrefix.size() + 2;
 constexpr unsigned kHasExpiry = 1;
 constexpr unsigned kHasFieldsDue = 2;
 constexpr unsigned kHasIdentity = 4;
-constexpr unsigned kUnusedFlag = 8;
+constexpr unsigned kPacked = 8;
 constexpr unsigned kTypeShift = 4;
 
 // A generated identity fits in a std::string without an allocation. The identity of a name begins
@@ -65,6 +65,16 @@ bool GetChunking(std::string_view& in, KeyRecord& record) {
   return in.empty();
 }
 
+bool GetPacking(std::string_view in, KeyRecord& record) {
+  if (in.empty() || record.is_string()) return false;
+  record.packing = static_cast<Packing>(in.front());
+  in.remove_prefix(1);
+  record.body = GetLengthPrefixed(in).value_or("");
+  record.pack = in;
+  return !record.body.empty() &&
+         (record.packing == Packing::kInline || record.packing == Packing::kChunks);
+}
+
 }  // namespace
 
 KeyRange WithPrefix(std::string prefix) {
@@ -74,7 +84,7 @@ KeyRange WithPrefix(std::string prefix) {
 }
 
 std::string StringRecord(std::string_view key) {
-  if (!key.empty() && key.front() != '\0') return std::string(key);
+  if (IsPlainKey(key)) return std::string(key);
   std::string out = SectionPrefix('k', key.size());
   out += key;
   return out;
@@ -128,10 +138,11 @@ std::string EncodeKeyRecord(const KeyRecord& record) {
   if (record.expires_at_ms != 0) first |= kHasExpiry;
   if (record.fields_due_ms != 0) first |= kHasFieldsDue;
   if (!record.identity.empty()) first |= kHasIdentity;
+  if (record.packing != Packing::kNone) first |= kPacked;
   std::string out;
   out.reserve(1 + (record.expires_at_ms != 0 ? kVarintBytesMax : 0) +
               (record.identity.empty() ? 0 : kVarintBytesMax + record.identity.size()) +
-              record.body.size());
+              record.body.size() + record.pack.size());
   out += static_cast<char>(first);
   if (record.expires_at_ms != 0) PutVarint(out, record.expires_at_ms);
   if (record.fields_due_ms != 0) PutVarint(out, record.fields_due_ms);
@@ -140,7 +151,13 @@ std::string EncodeKeyRecord(const KeyRecord& record) {
     PutVarint(out, record.chunk_shift);
     PutVarint(out, record.chunked_bytes);
   }
-  out += record.body;
+  if (record.packing == Packing::kNone) {
+    out += record.body;
+  } else {
+    out += static_cast<char>(record.packing);
+    PutLengthPrefixed(out, record.body);
+    out += record.pack;
+  }
   return out;
 }
 
@@ -149,7 +166,7 @@ std::optional<KeyRecord> DecodeKeyRecord(std::string_view value) {
   const unsigned first = static_cast<unsigned char>(value.front());
   value.remove_prefix(1);
   KeyRecord record{.type = static_cast<std::uint8_t>(first >> kTypeShift)};
-  if (record.type == 0 || (first & kUnusedFlag) != 0) return std::nullopt;
+  if (record.type == 0) return std::nullopt;
   if ((first & kHasExpiry) != 0 && !GetDeadline(value, record.expires_at_ms)) return std::nullopt;
   if ((first & kHasFieldsDue) != 0 && !GetDeadline(value, record.fields_due_ms)) {
     return std::nullopt;
@@ -162,6 +179,7 @@ std::optional<KeyRecord> DecodeKeyRecord(std::string_view value) {
     return std::nullopt;
   }
   record.body = value;
+  if ((first & kPacked) != 0 && !GetPacking(value, record)) return std::nullopt;
   return record;
 }
 

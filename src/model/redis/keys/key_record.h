@@ -32,6 +32,8 @@ KeyRange WithPrefix(std::string prefix);
 /// The name of the key record of `key`, or in the shared layout of its string. The empty key and
 /// keys that begin with a zero byte lie below the reserved prefix. Names sort like their keys.
 std::string StringRecord(std::string_view key);
+/// Whether that name is the key itself.
+inline bool IsPlainKey(std::string_view key) { return !key.empty() && key.front() != '\0'; }
 /// The Redis key that StringRecord maps to `record`; nullopt if no key does.
 std::optional<std::string> KeyOfString(std::string_view record);
 /// The records that are named by their key alone, and the others.
@@ -64,6 +66,13 @@ std::string OwnedPrefix(char section, const Identity& owner, std::size_t more = 
 /// The length of that prefix.
 std::size_t OwnedPrefixBytes(const Identity& owner);
 
+/// Where the elements of a collection are. Packs (`pack.h`) need Feature::kRedisPacking.
+enum class Packing : std::uint8_t {
+  kNone,    ///< each in a record of its own
+  kInline,  ///< in one pack, in the key record
+  kChunks,  ///< of a list or stream: each of its element records is a pack
+};
+
 /// The value of a key's record. Views point into the encoded bytes.
 struct KeyRecord {
   static constexpr std::uint8_t kString = 1;    ///< ObjectType::kString
@@ -76,6 +85,9 @@ struct KeyRecord {
   std::uint8_t chunk_shift = 0;     ///< of a string in chunks: log2 of their size; else 0
   std::uint64_t chunked_bytes = 0;  ///< the length of such a string
   std::string_view body = {};       ///< a string without chunks, or a collection's header
+  Packing packing = Packing::kNone;
+  /// Encoded last. kInline: the elements. kChunks: the names of the first and the last chunk.
+  std::string_view pack = {};
 
   bool is_string() const { return type == kString; }
   /// The deadline under which the key is in the index; 0: it is not there.
