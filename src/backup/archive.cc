@@ -9,6 +9,7 @@
 
 #include "backup/generations.h"
 #include "backup/grace_holds.h"
+#include "backup/redis_packs.h"
 #include "backup/stream_archive.h"
 #include "backup/writer.h"
 #include "base/coding.h"
@@ -121,6 +122,7 @@ struct BackupArchive::Followed {
   std::vector<BackupPart> changes;
   std::optional<PartWriter> file;  // of what is not durable yet
   std::uint64_t file_bytes = 0;
+  bool redis_packs = false;
   std::uint64_t kept_ms = 0;             // `archived` at the last Keep; 0: there was none
   std::uint64_t begun_at = kAllHistory;  // what it needs until then
 
@@ -399,6 +401,7 @@ Status BackupArchive::Take(Followed& one, const storage::BackupRecord& record) {
       return Write(one, {.kind = BackupKind::kLogRow, .bytes = record.bytes});
     one.state.Add(std::string(key), record);
   } else {
+    one.redis_packs = one.redis_packs || (HasRedisModel(one.declared) && IsPackedRedisKey(record));
     return Write(one, record);
   }
   return Ok();
@@ -449,6 +452,7 @@ Status BackupArchive::Keep() {
       keyspace->changes.push_back(one->changes[i]);
     keyspace->archived = one->archived;
     keyspace->cursor = one->cursor;
+    if (one->redis_packs) MarkRedisPacks(keyspace->declared);
     if (one->cursor == node::backup::kCursorWithInternal)
       keyspace->declared.Replace("archives_internal", true);
     if (version_12_)

@@ -14,6 +14,7 @@
 #include "backup/generations.h"
 #include "backup/object_audit.h"
 #include "backup/part_sink.h"
+#include "backup/redis_packs.h"
 #include "backup/stream_archive.h"
 #include "base/coding.h"
 #include "client/keyspace_view.h"
@@ -223,7 +224,10 @@ class KeyspaceCopy {
     if (spec_.copy.take_block) COT_TRY(spec_.copy.take_block(bytes));
     storage::BackupDigest digest;
     std::string_view records = block.records;
+    const bool seeks_packs =
+        open.sink && HasRedisModel(keyspace_.declared) && !HasRedisPacks(keyspace_.declared);
     while (const auto record = storage::NextRecord(records)) {
+      if (seeks_packs && IsPackedRedisKey(*record)) MarkRedisPacks(keyspace_.declared);
       if (keyspace_.name == keyspace::kFilesKeyspace) NoteFileRow(*record);
       if (patcher != nullptr) {
         COT_TRY(patcher->Add(*record));

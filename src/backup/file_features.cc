@@ -11,26 +11,26 @@
 #include "resilience/backoff.h"
 
 namespace coterie::cli {
-namespace {
 
-/// It waits briefly, since the nodes of a new cluster have yet to report their versions.
-Status AwaitFileFeature(const RestoreSpec& spec, Feature feature, const std::string& reason) {
+Result<bool> ClusterHasFeature(const RestoreSpec& spec, Feature feature) {
+  COT_ASSIGN(const Json status,
+             AskCluster(spec.cluster, {.method = "GET", .path = "/status"}, kChangePatience));
+  return HasFeature(static_cast<std::uint32_t>(status["active_version"].Int()), feature);
+}
+
+Status AwaitClusterFeature(const RestoreSpec& spec, Feature feature, const std::string& reason) {
   resilience::Backoff backoff(resilience::kPeerRetry);
   for (const Instant give_up = MonotonicNow() + 5s;; SleepFor(backoff.Next())) {
-    COT_ASSIGN(const Json status,
-               AskCluster(spec.cluster, {.method = "GET", .path = "/status"}, kChangePatience));
-    const auto version = static_cast<std::uint32_t>(status["active_version"].Int());
-    if (HasFeature(version, feature)) return Ok();
+    COT_ASSIGN(const bool active, ClusterHasFeature(spec, feature));
+    if (active) return Ok();
     if (MonotonicNow() < give_up) continue;
     return Fail(ErrorCode::kUnimplemented, reason + "; upgrade all nodes.");
   }
 }
 
-}  // namespace
-
 Status CheckBucketFeatures(const RestoreSpec& spec, const files::Bucket& bucket) {
   if (!bucket.enforces_permissions()) return Ok();
-  return AwaitFileFeature(
+  return AwaitClusterFeature(
       spec, Feature::kFilePermissions,
       "Bucket '" + bucket.name() + "' enforces permissions, which needs cluster version 12");
 }
@@ -38,7 +38,7 @@ Status CheckBucketFeatures(const RestoreSpec& spec, const files::Bucket& bucket)
 Status CheckFileFeatures(const RestoreSpec& spec, OpenBackup& backup,
                          const BackedUpKeyspace& from) {
   if (HasSharedBlobs(from.declared)) {
-    COT_TRY(AwaitFileFeature(
+    COT_TRY(AwaitClusterFeature(
         spec, Feature::kSharedBlobs,
         "The backup has objects that share their bytes, which needs cluster version 11"));
   }

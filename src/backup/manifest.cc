@@ -10,6 +10,7 @@
 #include "backup/generations.h"
 #include "backup/object_audit.h"
 #include "backup/place.h"
+#include "backup/redis_packs.h"
 #include "base/coding.h"
 #include "base/text.h"
 #include "client/placement_view.h"
@@ -27,8 +28,8 @@ constexpr int kFormat = 2;       // frames (frame.h)
 /// The same with unreadable keyspaces, shared blobs, the Redis model or placements. Older releases
 /// would restore it wrongly without a word, so they must refuse it.
 constexpr int kFormatWithUnreadable = 3;
-/// With linked parts, archive indexes, archived internal records or generations, which version 11
-/// would misread.
+/// With linked parts, archive indexes, archived internal records, generations or packed Redis
+/// collections, which version 11 would misread.
 constexpr int kFormatOfVersion12 = 4;
 /// Archive files that one index file lists.
 constexpr std::size_t kIndexEntries = 256;
@@ -108,6 +109,7 @@ void ReadArchive(const Json& item, BackedUpKeyspace& keyspace) {
 int FormatOf(const BackupManifest& manifest) {
   for (const BackedUpKeyspace& keyspace : manifest.keyspaces) {
     if (std::ranges::any_of(keyspace.parts, &BackupPart::linked)) return kFormatOfVersion12;
+    if (HasRedisPacks(keyspace.declared)) return kFormatOfVersion12;
     if (GenerationOf(keyspace.declared) > 1) return kFormatOfVersion12;
     if (keyspace.indexed != 0 || keyspace.declared["archives_internal"].Bool())
       return kFormatOfVersion12;

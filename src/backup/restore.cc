@@ -15,6 +15,7 @@
 #include "backup/cql_records.h"
 #include "backup/file_features.h"
 #include "backup/main_erasure.h"
+#include "backup/redis_packs.h"
 #include "backup/restore_claim.h"
 #include "backup/restore_numbers.h"
 #include "backup/restore_placement.h"
@@ -168,6 +169,7 @@ class KeyspaceRestore {
       return std::unexpected(found.error());
     if (found) there_ = std::move(*found);
     COT_TRY(CheckFileFeatures(spec_, backup_, from_));
+    COT_TRY(CheckRedisPacks(spec_, backup_, from_));
     COT_ASSIGN(confined_to_, CommonDataCenters(backup_, from_));
     if (confined_to_ && confined_to_->empty() && !spec_.ignore_placement && !spec_.stage_anywhere) {
       return Fail(
