@@ -32,7 +32,8 @@ class OrderedFollowing : public OrderedTest {
 };
 
 using ModelFollowing = OnEveryModel<OrderedFollowing>;
-INSTANTIATE_TEST_SUITE_P(Of, ModelFollowing, testing::Values(KeyModel::kShared, KeyModel::kRedis),
+INSTANTIATE_TEST_SUITE_P(Of, ModelFollowing,
+                         testing::Values(KeyModel::kShared, KeyModel::kRedis, KeyModel::kPacked),
                          ModelName);
 
 // Every key that changes is told once a change, whoever changes it and whatever it holds.

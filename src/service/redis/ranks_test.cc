@@ -35,7 +35,8 @@ class Ranks : public OrderedTest {
 };
 
 using ModelRanks = OnEveryModel<Ranks>;
-INSTANTIATE_TEST_SUITE_P(Of, ModelRanks, testing::Values(KeyModel::kShared, KeyModel::kRedis),
+INSTANTIATE_TEST_SUITE_P(Of, ModelRanks,
+                         testing::Values(KeyModel::kShared, KeyModel::kRedis, KeyModel::kPacked),
                          ModelName);
 
 // What is read in steps is what one turn would have read: in a transaction it is one.

@@ -11,7 +11,8 @@ namespace coterie::redis {
 namespace {
 
 using ModelGroups = OnEveryModel<GroupsTest>;
-INSTANTIATE_TEST_SUITE_P(Of, ModelGroups, testing::Values(KeyModel::kShared, KeyModel::kRedis),
+INSTANTIATE_TEST_SUITE_P(Of, ModelGroups,
+                         testing::Values(KeyModel::kShared, KeyModel::kRedis, KeyModel::kPacked),
                          ModelName);
 
 TEST_P(ModelGroups, AnEntryIsGivenToOne) { EXPECT_EQ(GivenTo(), 1); }

@@ -14,7 +14,8 @@ class OrderedTransactions : public OrderedTest {};
 
 using ModelTransactions = OnEveryModel<OrderedTransactions>;
 INSTANTIATE_TEST_SUITE_P(Of, ModelTransactions,
-                         testing::Values(KeyModel::kShared, KeyModel::kRedis), ModelName);
+                         testing::Values(KeyModel::kShared, KeyModel::kRedis, KeyModel::kPacked),
+                         ModelName);
 
 // MULTI queues, EXEC runs everything at one point of the log, DISCARD forgets.
 TEST_P(ModelTransactions, RunTogether) {

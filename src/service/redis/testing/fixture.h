@@ -131,8 +131,8 @@ class ReplyText {
   }
 };
 
-/// How the keyspace `main` stores its keys.
-enum class KeyModel : std::uint8_t { kShared, kRedis, kConverting };
+/// How the keyspace `main` stores its keys. kRedis is the model of version 11, and kPacked of 12.
+enum class KeyModel : std::uint8_t { kShared, kRedis, kConverting, kPacked };
 
 /// Ordered commands on a raft keyspace `main` and a paxos keyspace `slots`.
 class OrderedTest : public testing::Test {
@@ -174,7 +174,8 @@ class OrderedTest : public testing::Test {
   /// converted. With kConverting so do new ones, and Raw converts one before every `period`-th
   /// command.
   void UseModel(KeyModel model, int period = 5) {
-    UseVersion(MinVersionOf(Feature::kRedisModel));
+    UseVersion(
+        MinVersionOf(model == KeyModel::kPacked ? Feature::kRedisPacking : Feature::kRedisModel));
     node.Apply(kv::EncodeSwitchToRedisModel());
     ASSERT_TRUE(kv::HasRedisModel(node.store()));
     conversion_period = model == KeyModel::kConverting ? period : 0;

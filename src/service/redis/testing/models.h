@@ -20,11 +20,13 @@ class OnEveryModel : public Base, public testing::WithParamInterface<KeyModel> {
 };
 
 inline auto EveryModel() {
-  return testing::Values(KeyModel::kShared, KeyModel::kRedis, KeyModel::kConverting);
+  return testing::Values(KeyModel::kShared, KeyModel::kRedis, KeyModel::kConverting,
+                         KeyModel::kPacked);
 }
 
 inline std::string ModelName(const testing::TestParamInfo<KeyModel>& info) {
   if (info.param == KeyModel::kShared) return "Shared";
+  if (info.param == KeyModel::kPacked) return "Packed";
   return info.param == KeyModel::kRedis ? "Redis" : "Converting";
 }
 

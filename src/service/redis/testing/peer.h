@@ -228,7 +228,7 @@ class OrderedPeer : public RangeCommandsTest, public testing::WithParamInterface
  protected:
   void SetUp() override {
     if (HasRedis8()) UseRedis8();
-    if (GetParam() == On::kRedisModel) UseModel(KeyModel::kRedis);
+    if (GetParam() == On::kRedisModel) UseModel(KeyModel::kPacked);
     if (GetParam() == On::kConverting) UseModel(KeyModel::kConverting, 60);
     self = ConnectHere();
   }

@@ -4,12 +4,14 @@
 
 #include <fmt/format.h>
 
+#include <algorithm>
 #include <map>
 #include <set>
 #include <string>
 
 #include "model/kv/redis_model.h"
 #include "model/redis/commands/layout.h"
+#include "model/redis/keys/pack.h"
 
 namespace coterie::redis::ordered {
 
@@ -82,9 +84,57 @@ class RecordAudit {
     }
     const auto header = DecodeHeader(record->body);
     if (!header) return "it has no header";
+    if (record->packing != Packing::kNone) {
+      std::string fault = record->packing == Packing::kInline
+                              ? Unpack(*owner, *header, record->pack)
+                              : UnpackChunks(*owner, *header, record->pack);
+      if (!fault.empty()) return fault;
+    }
     TakeChunks(*owner, *header);
     if (Take(Elements(*owner)) != header->count) return "its count is wrong";
     return TakeOthers(*owner, *header);
+  }
+  /// Adds the records that a pack stands for.
+  std::string Unpack(const Identity& owner, const Header& header, std::string_view pack) {
+    std::string previous;
+    std::size_t end = 0;
+    for (PackReader in(pack); in.Next(); end = in.end()) {
+      const std::string record = ElementRecord(owner, in.name());
+      if (record <= previous) return "a pack is out of order";
+      if (!records_.emplace(record, in.value()).second) return "an element is stored twice";
+      if (header.type == ObjectType::kSortedSet) {
+        records_.emplace(ScoreRecord(owner, DecodeScore(in.value()), in.name()), "");
+      }
+      previous = record;
+    }
+    return end == pack.size() ? "" : "a pack is malformed";
+  }
+  std::string UnpackChunks(const Identity& owner, const Header& header, std::string_view ends) {
+    const KeyRange range = Elements(owner);
+    std::string all, first, last, reached;
+    std::map<std::string, std::uint64_t> counts;
+    const auto end = records_.lower_bound(range.end);
+    for (auto at = records_.lower_bound(range.begin); at != end; at = records_.erase(at)) {
+      last = ElementOf(owner, at->first);
+      if (first.empty()) first = last;
+      if (last <= reached || FirstPackedName(at->second) <= reached)
+        return "a chunk is empty or misplaced";
+      for (PackReader in(at->second); in.Next();)
+        reached = std::max<std::string_view>(last, in.name());
+      all += at->second;
+      if (header.type != ObjectType::kList || last == first || std::next(at) == end) continue;
+      for (const unsigned shift : {19U, 26U}) {
+        counts[Scores(owner).begin + 'n' + static_cast<char>(shift) +
+               EncodePosition(DecodePosition(last) >> shift << shift)] += CountPacked(at->second);
+      }
+    }
+    if (first + last != ends) return "its first or last chunk is another";
+    for (const auto& [record, count] : counts) {
+      std::string_view stored = records_[record];
+      if (GetVarint(stored) != count) return "a count of its chunks is wrong";
+      records_.erase(record);
+    }
+    return Unpack(owner, header, all);
   }
   void TakeChunks(const Identity& owner, const Header& header) {
     const KeyRange range = Elements(owner);
