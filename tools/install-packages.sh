@@ -9,7 +9,7 @@ set -euo pipefail
 build=(
     clang-19 mold ccache cmake ninja-build git make dpkg-dev python3 ca-certificates curl
     libssl-dev libsodium-dev libprotobuf-dev protobuf-compiler libnghttp2-dev
-    libcli11-dev libtomlplusplus-dev libfmt-dev libsimdjson-dev libxxhash-dev libisal-dev libjemalloc-dev
+    libabsl-dev libcli11-dev libtomlplusplus-dev libfmt-dev libsimdjson-dev libxxhash-dev libisal-dev libjemalloc-dev
     liblua5.1-0-dev libprotobuf-c-dev libcctz-dev libgmp-dev libyaml-dev
     libstemmer-dev libcrypt-dev
     libmpfr-dev lua-bitop-dev liblz4-dev libsnappy-dev libzstd-dev zlib1g-dev libbz2-dev libgflags-dev libminizip-dev libpugixml-dev libldns-dev tzdata

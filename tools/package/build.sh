@@ -16,7 +16,7 @@ umask 022
 put() { install -D -m "$1" "$2" "$stage/$3"; }
 
 # Debian packages whose code is compiled into the program.
-static_packages=(librocksdb-dev liblua5.1-0-dev lua-bitop-dev libcli11-dev libtomlplusplus-dev)
+static_packages=(librocksdb-dev liblua5.1-0-dev lua-bitop-dev libabsl-dev libcli11-dev libtomlplusplus-dev)
 # On Debian 13, some libraries are unpacked here instead of installed (cmake/pinned.cmake).
 unpacked=$source/build/debian-12 unpacked_packages=(librocksdb-dev libpg-query-dev libicu-dev libre2-dev)
 if [[ -d $unpacked/usr ]]; then static_packages+=("${unpacked_packages[@]}"); fi

@@ -77,6 +77,7 @@ Result<std::unique_ptr<model::StateMachine::Answer>> Applier::Run(
   COT_ASSERT(!paused_);
   writer_.BeginCommand(/*client_here=*/false);
   COT_TRY(AdvanceStaged(command));
+  paused_ = paused_ || DelaysClear(command.payload);
   if (paused_) return nullptr;
   receipt_ = {};
   answer_wanted_ = command.answer_wanted;

@@ -8,6 +8,7 @@
 #include <vector>
 
 #include "coterie/command.pb.h"
+#include "model/kv/clear.h"
 #include "model/kv/command_codec.h"
 #include "model/kv/erasing_import.h"
 #include "model/kv/import.h"
@@ -43,9 +44,14 @@ class Applier {
   Result<Response> Apply(const etcdserverpb::LeaseGrantRequest& request, LogIndex index);
   Result<Response> Apply(const etcdserverpb::LeaseRevokeRequest& request);
   Result<Response> Apply(const ImportPart& part, LogIndex index);    // import.cc
-  Result<Response> Apply(const Minitransaction& transaction);        // minitransaction.cc
   Result<Response> Apply(const StagedCommand& staged, Term term);    // staged_txn.cc
   Result<Response> Apply(ErasureStep step, const ImportPart& part);  // import.cc
+  Result<Response> Apply(const Effects& effects);                    // apply_effects.cc
+  Result<Response> Apply(const ClearCommand& clear);                 // clear.cc
+  /// Whether it is a clear that must wait for a later Apply call.
+  bool DelaysClear(std::string_view payload);
+  /// With `kept`, it first clears all other records.
+  Result<Response> Apply(const Minitransaction& transaction, const KeyRanges* kept = nullptr);
   /// Takes the steps of a staged transaction that come before `command`; may pause.
   Status AdvanceStaged(const model::StateMachine::Command& command);
   void DeliverReceipt(const Response& response);  // receipts.cc
@@ -56,7 +62,6 @@ class Applier {
   // redis_model.cc
   /// nullopt: it is another command.
   std::optional<Result<Response>> ApplyRedisCommand(std::string_view payload);
-  Result<Response> Apply(const Effects& effects);
   Status SwitchToRedisModel();
   void KeepHistory();
   /// In an empty store, which stays at its first revision.

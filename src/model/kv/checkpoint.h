@@ -3,12 +3,14 @@
 #include <cstddef>
 #include <cstdint>
 #include <memory>
+#include <optional>
 #include <string>
 #include <string_view>
 
 #include "base/status.h"
 #include "model/kv/layout.h"
 #include "model/kv/redis_model.h"
+#include "model/kv/unversioned.h"
 
 namespace coterie::kv {
 
@@ -33,10 +35,37 @@ Status LoadRedisModel(StoreState& state);
 struct PendingCheckpoint {
   layout::Meta meta;
   std::string redis_meta;
-  std::string next;  ///< the least dirty record that it has not passed
+  bool versioned = false;
+  // Without versions, it gathers an image, has it ingested, and then marks the records as stored.
+  std::optional<CheckpointImage> image = {};
+  const ResidentRecord* gathered = nullptr;  ///< the last one
+  std::unique_ptr<storage::Ingestion> ingestion = {};
 };
-/// As CheckpointSome; it also goes on until it has written `bytes_min`.
-Result<bool> AdvanceCheckpoint(StoreState& state, std::size_t records_max, std::size_t bytes_min);
+struct CheckpointStep {
+  std::size_t records_max = 0;
+  std::size_t bytes_min = 0;  ///< it goes on until it has passed so many bytes too
+  bool blocks = false;        ///< it writes a batch where it would begin an ingestion
+};
+/// As CheckpointSome.
+Result<bool> AdvanceCheckpoint(StoreState& state, const CheckpointStep& step);
+/// See IsCheckpointDue.
+bool NeedsCheckpoint(const StoreState& state);
+/// After Writer::Clear: replaces all records of the engine by those of the table, in one batch.
+Status CheckpointCleared(StoreState& state);
+
+/// The pins of a store's readers and of its checkpoint.
+class StorePins final : public VersionPins {
+ public:
+  /// With `current`, the store's revision is pinned too.
+  StorePins(const StoreState& state, bool current) : state_(state), current_(current) {}
+  bool Holds(const ResidentVersion& version, Revision replaced_at) const override;
+
+ private:
+  const StoreState& state_;
+  const bool current_;
+};
+/// The oldest revision that a reader needs of the engine as it is now; INT64_MAX: none.
+Revision OldestPin(const StoreState& state);
 
 /// The count of what a store held when it was switched. Each replica counts by itself.
 struct PendingCount {

@@ -7,6 +7,7 @@
 #include "base/coding.h"
 #include "base/testing/fuzzer.h"
 #include "coterie/command.pb.h"
+#include "model/kv/clear.h"
 #include "model/kv/minitransaction.h"
 #include "model/kv/redis_model.h"
 #include "model/kv/test_support.h"
@@ -34,11 +35,12 @@ void CheckPut(std::string_view bytes) {
 
 /// Whether it says what was there before: its proposer has looked, and is believed.
 bool Claims(std::string_view bytes) {
+  if (const auto clear = DecodeClear(bytes)) bytes = clear->minitransaction;
   const auto transaction = DecodeMinitransaction(bytes);
   std::string_view rest =
       transaction ? transaction->items : DecodeEffects(bytes).value_or(Effects()).items;
   while (const auto item = NextItem(rest)) {
-    if (item->absent) return true;
+    if (item->absent || item->replaced) return true;
   }
   return false;
 }
@@ -48,6 +50,7 @@ void ApplyAll(std::string_view input) {
   const std::size_t together = 1 + static_cast<unsigned char>(input.front()) % 4;
   input.remove_prefix(1);
   Kv kv;
+  if (together % 2 == 0) UseResidentFormat(kv.store);
   const auto watcher = kv.Watch(kAll, kAll, 1);
   while (!input.empty()) {
     std::vector<model::StateMachine::Command> commands;
@@ -63,7 +66,7 @@ void ApplyAll(std::string_view input) {
       const auto applied = kv.store.Apply(rest, index, Term(1));
       // A later version's command is the one thing that must stop a replica.
       if (!applied && applied.error().code == ErrorCode::kNewerData) return;
-      COT_ASSERT(applied.has_value() && !applied->empty());
+      COT_ASSERT(applied.has_value() && (!applied->empty() || DecodeClear(rest.front().payload)));
       rest = rest.subspan(applied->size());
     }
     COT_ASSERT(kv.store.applied() == index);

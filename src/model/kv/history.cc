@@ -35,31 +35,34 @@ bool SeekPastDead(Cursor& cursor, DeadRangeScan& dead, std::string_view position
   return true;
 }
 
+/// The least key that has records from `bound` on; "" for either end of the key space.
+std::string FirstKeyFrom(std::string_view bound) {
+  std::string key = layout::KeyOfBound(bound);
+  if (!key.empty() && bound == layout::AfterVersions(layout::KeyPrefix(key))) key.push_back('\0');
+  return key;
+}
+
 }  // namespace
 
 History::History(StoreState& state, Pending* pending)
-    : state_(state),
-      engine_(*state.engine),
-      cache_(state.cache),
-      dead_(state.dead),
-      pending_(pending) {}
+    : state_(state), engine_(*state.engine), cache_(state.cache), pending_(pending) {}
 
 void History::ShowClientView(bool on) { client_view_ = on && state_.redis_model(); }
 
-Cursor History::NewCursor(const std::string& begin, const std::string& end) const {
-  return {IterateVersions(state_, begin, end), pending_, end};
+Cursor History::NewCursor(const std::string& begin, const std::string& end,
+                          std::optional<Revision> revision) const {
+  return {IterateVersions(state_, begin, end, revision), pending_, end};
 }
 
 Cursor& History::KeysCursor() {
   if (!keys_) {
-    keys_ = std::make_unique<Cursor>(
-        NewCursor(layout::SpaceBegin(layout::kKeys), layout::SpaceEnd(layout::kKeys)));
+    keys_ = std::make_unique<Cursor>(NewCursor(layout::SpaceBegin(layout::kKeys),
+                                               layout::SpaceEnd(layout::kKeys), std::nullopt));
   }
   return *keys_;
 }
 
 Result<Head> History::Newest(std::string_view key) {
-  if (const DirtyRecords::Row* const row = state_.dirty.Find(key)) return row->head();
   if (const KeyCache::Row* known = cache_.Find(key)) return known->head;
   if (cache_.has_all()) return Head{};
   // What the pending batch changed is in the cache until it is written.
@@ -78,10 +81,19 @@ Result<Head> History::Newest(std::string_view key) {
 
 Result<Head> History::At(std::string_view key, Revision revision) {
   COT_TRY(CheckNotErased(state_, revision));
-  COT_ASSIGN(const Head newest, Newest(key));
-  if (newest.mod <= revision) return newest;
+  if (state_.redis_model()) {
+    COT_ASSIGN(const auto resident, FindVersion(state_, key, revision, /*with_value=*/false));
+    if (resident) return *resident == nullptr ? Head() : (*resident)->head();
+  } else {
+    COT_ASSIGN(const Head newest, Newest(key));
+    if (newest.mod <= revision) return newest;
+  }
+  return StoredAt(key, revision);
+}
+
+Result<Head> History::StoredAt(std::string_view key, Revision revision) {
   const std::string prefix = layout::KeyPrefix(key);
-  Cursor cursor = NewCursor(prefix, layout::AfterVersions(prefix));
+  Cursor cursor = NewCursor(prefix, layout::AfterVersions(prefix), revision);
   cursor.Seek(layout::KeyRecord(key, revision));
   COT_TRY(cursor.status());
   if (!cursor.Valid()) return Head{};
@@ -94,11 +106,12 @@ Result<Head> History::At(std::string_view key, Revision revision) {
 
 Result<std::optional<History::Version>> History::VersionAt(std::string_view key,
                                                            Revision revision) {
-  const DirtyRecords::Row* const row = state_.dirty.Find(key);
-  if (row != nullptr && row->head().mod == revision) {
-    return Version{.head = row->head(), .value = std::string(row->value())};
+  const ResidentRecord* const row = state_.redis_model() ? state_.table->Find(key) : nullptr;
+  const ResidentVersion* const resident = row != nullptr ? row->At(revision) : nullptr;
+  if (resident != nullptr && resident->mod() == revision && resident->has_value()) {
+    return Version{.head = resident->head(), .value = std::string(resident->value())};
   }
-  const std::string record = layout::KeyRecord(key, revision);
+  std::string record = layout::KeyRecord(key, revision);
   std::optional<std::string> bytes;
   const storage::Batch::Change* change = pending_ != nullptr ? pending_->Find(record) : nullptr;
   if (change != nullptr) {
@@ -106,23 +119,29 @@ Result<std::optional<History::Version>> History::VersionAt(std::string_view key,
   } else {
     COT_ASSIGN(bytes, engine_.Get(record));
   }
+  if (!bytes && state_.forms.MayBeUnversioned(revision)) {
+    record = UnversionedRecord(key);
+    COT_ASSIGN(bytes, engine_.Get(record));
+  }
   if (!bytes) return std::optional<Version>();
-  const auto parsed = layout::ParseVersion(revision, *bytes);
+  const auto parsed = ParseStoredVersion(record, *bytes);
   if (!parsed) return Corrupt(record);
   const Head head = parsed->head;
+  if (head.mod != revision) return std::optional<Version>();
   bytes->erase(0, bytes->size() - parsed->value.size());
   return Version{head, std::move(*bytes)};
 }
 
 Status History::ScanOne(std::string_view key, Revision revision, const Visit& visit) {
   COT_TRY(CheckNotErased(state_, revision));
-  DirtyRecords::Row* const dirty = state_.dirty.Find(key);
-  if (dirty != nullptr && dirty->head().mod <= revision) {
-    dirty->used = true;
-    if (dirty->head().live()) visit({key, dirty->head(), dirty->value()});
+  if (state_.redis_model()) {
+    COT_ASSIGN(const auto resident, FindVersion(state_, key, revision, /*with_value=*/true));
+    if (!resident) return ScanVersionsOf(key, revision, visit);
+    const ResidentVersion* const version = *resident;
+    if (version != nullptr && version->live()) visit({key, version->head(), version->value()});
     return Ok();
   }
-  const KeyCache::Row* row = dirty == nullptr ? cache_.Find(key) : nullptr;
+  const KeyCache::Row* row = cache_.Find(key);
   COT_ASSIGN(const Head head, row != nullptr ? Result<Head>(row->head) : Newest(key));
   if (head.mod <= revision) {
     if (!head.live()) return Ok();
@@ -137,11 +156,12 @@ Status History::ScanOne(std::string_view key, Revision revision, const Visit& vi
     visit({key, head, version->value});
     return Ok();
   }
+  return ScanVersionsOf(key, revision, visit);
+}
+
+Status History::ScanVersionsOf(std::string_view key, Revision revision, const Visit& visit) {
   const std::string prefix = layout::KeyPrefix(key);
-  const std::string end = layout::AfterVersions(prefix);
-  if (pending_ != nullptr) return ScanRecords(KeysCursor(), prefix, end, revision, visit);
-  Cursor cursor = NewCursor(prefix, end);
-  return ScanRecords(cursor, prefix, end, revision, visit);
+  return ScanRecords(prefix, layout::AfterVersions(prefix), revision, visit);
 }
 
 Status History::Scan(std::string_view key, std::string_view range_end, Revision revision,
@@ -150,6 +170,10 @@ Status History::Scan(std::string_view key, std::string_view range_end, Revision 
   if (range_end.empty()) {
     return Translated(revision, visit,
                       [&](const Visit& translate) { return ScanOne(key, revision, translate); });
+  }
+  if (!client_view_ && state_.redis_model() && state_.table->AllLiveAt(revision)) {
+    ScanLive(key, EndOfLive(range_end), revision, visit, nullptr);
+    return Ok();
   }
   Stop never{.records_max = std::numeric_limits<std::size_t>::max(), .next = {}};
   return Scan(key, range_end, revision, visit, never);
@@ -161,9 +185,7 @@ Status History::Scan(std::string_view key, std::string_view range_end, Revision 
   const std::string end = layout::KeyRangeEnd(range_end);
   stop.next.clear();
   if (begin >= end) return Ok();
-  if (pending_ != nullptr) return ScanView(KeysCursor(), begin, end, revision, visit, stop);
-  Cursor cursor = NewCursor(begin, end);
-  return ScanView(cursor, begin, end, revision, visit, stop);
+  return ScanView(begin, end, revision, visit, stop);
 }
 
 Status History::Translated(Revision revision, const Visit& visit,
@@ -179,10 +201,10 @@ Status History::Translated(Revision revision, const Visit& visit,
 }
 
 // The client view skips the reserved records with one seek, as they may be most of the store.
-Status History::ScanView(Cursor& cursor, const std::string& begin, const std::string& end,
-                         Revision revision, const Visit& visit, Stop& stop) {
+Status History::ScanView(const std::string& begin, const std::string& end, Revision revision,
+                         const Visit& visit, Stop& stop) {
   if (!client_view_ || revision < state_.redis.since) {
-    return ScanRecords(cursor, begin, end, revision, visit, &stop);
+    return ScanRecords(begin, end, revision, visit, &stop);
   }
   const auto hidden = redis::ordered::WithPrefix(std::string(redis::ordered::kReservedPrefix));
   const std::string front_end = std::min(end, layout::KeyPrefix(hidden.begin));
@@ -190,28 +212,58 @@ Status History::ScanView(Cursor& cursor, const std::string& begin, const std::st
   return Translated(revision, visit, [&](const Visit& translate) -> Status {
     const std::uint64_t before = scanned_;
     if (begin < front_end) {
-      COT_TRY(ScanRecords(cursor, begin, front_end, revision, translate, &stop));
+      COT_TRY(ScanRecords(begin, front_end, revision, translate, &stop));
     }
     if (!stop.next.empty() || back_begin >= end) return Ok();
     const bool visited = scanned_ != before;
-    Status read = ScanRecords(cursor, back_begin, end, revision, translate, &stop);
+    Status read = ScanRecords(back_begin, end, revision, translate, &stop);
     if (!read && visited && stop.next.empty()) stop.next = back_begin;
     return read;
+  });
+}
+
+Status History::ScanRecords(const std::string& begin, const std::string& end, Revision revision,
+                            const Visit& visit, Stop* stop) {
+  COT_ASSERT(revision >= 0);
+  if (stop != nullptr) stop->next.clear();
+  COT_TRY(CheckNotErased(state_, revision));
+  const bool resident = state_.redis_model() && state_.table->CompleteAt(revision);
+  if (resident && state_.table->AllLiveAt(revision)) {
+    ScanLive(FirstKeyFrom(begin), FirstKeyFrom(end), revision, visit, stop);
+    return Ok();
+  }
+  if (pending_ != nullptr && !resident)
+    return ScanCursor(KeysCursor(), begin, end, revision, visit, stop);
+  Cursor cursor = NewCursor(begin, end, revision);
+  return ScanCursor(cursor, begin, end, revision, visit, stop);
+}
+
+void History::ScanLive(std::string_view begin, std::string_view end, Revision revision,
+                       const Visit& visit, Stop* stop) {
+  VisitLive(*state_.table, begin, end, [&](const ResidentRecord& record) {
+    ++scanned_;
+    if (stop != nullptr && stop->records_max-- == 0) {
+      stop->next = layout::KeyPrefix(record.key());
+      return false;
+    }
+    const ResidentVersion* const version = record.At(revision);
+    if (version == nullptr || !version->live()) return true;
+    state_.resident_memory().Touch(record.key().size() + version->value().size());
+    if (visit({record.key(), version->head(), version->value()})) return true;
+    if (stop != nullptr) stop->next = layout::AfterVersions(layout::KeyPrefix(record.key()));
+    return false;
   });
 }
 
 // One forward scan. Of each key's records, newest first: those after `revision` are stepped over,
 // the next one counts, the rest is stepped over; a long run is left with a seek. So are the ranges
 // known to hold only deleted keys.
-Status History::ScanRecords(Cursor& cursor, const std::string& begin, const std::string& end,
-                            Revision revision, const Visit& visit, Stop* stop) {
-  COT_ASSERT(revision >= 0);
-  if (stop != nullptr) stop->next.clear();
-  COT_TRY(CheckNotErased(state_, revision));
+Status History::ScanCursor(Cursor& cursor, const std::string& begin, const std::string& end,
+                           Revision revision, const Visit& visit, Stop* stop) {
   std::string done;     // the prefix of the key already decided
   std::string scratch;  // an unescaped key
   int steps = 0;
-  DeadRangeScan dead(dead_, begin, end, revision);
+  DeadRangeScan dead(DeadRangesAt(state_, revision), begin, end, revision);
   bool more = SeekPastDead(cursor, dead, begin, end);
   while (more && cursor.Valid() && cursor.key() < end) {
     if (dead.Reached(cursor.key())) {
@@ -279,8 +331,7 @@ Status History::ScanSome(const std::string& begin, const std::string& end, Revis
   COT_ASSERT(pending_ == nullptr);
   if (begin >= end) return Ok();
   const bool missed_before = storage::CacheMissed();
-  Cursor cursor = NewCursor(begin, end);
-  Status scanned = ScanView(cursor, begin, end, revision, visit, stop);
+  Status scanned = ScanView(begin, end, revision, visit, stop);
   // Keys that were visited must not be visited again: the step ends at a cache miss. So a step that
   // fails for a miss has visited nothing, and can be repeated.
   if (scanned || stop.next.empty() || missed_before || !storage::CacheMissed()) return scanned;

@@ -79,21 +79,29 @@ class History {
  private:
   Result<Head> Newest(std::string_view key);
   Cursor& KeysCursor();
-  Cursor NewCursor(const std::string& begin, const std::string& end) const;
+  Cursor NewCursor(const std::string& begin, const std::string& end,
+                   std::optional<Revision> revision) const;
+  /// The version at `revision`, without the newest one or a cache.
+  Result<Head> StoredAt(std::string_view key, Revision revision);
+  Status ScanVersionsOf(std::string_view key, Revision revision, const Visit& visit);
+  /// Requires: ResidentTable::AllLiveAt. The bounds are those of VisitLive.
+  void ScanLive(std::string_view begin, std::string_view end, Revision revision, const Visit& visit,
+                Stop* stop);
   /// Runs `scan` with a visitor that passes the ClientView of each version to `visit`.
   Status Translated(Revision revision, const Visit& visit,
                     const std::function<Status(const Visit&)>& scan);
   /// ScanRecords in the view that is shown.
-  Status ScanView(Cursor& cursor, const std::string& begin, const std::string& end,
-                  Revision revision, const Visit& visit, Stop& stop);
-  Status ScanRecords(Cursor& cursor, const std::string& begin, const std::string& end,
-                     Revision revision, const Visit& visit, Stop* stop = nullptr);
+  Status ScanView(const std::string& begin, const std::string& end, Revision revision,
+                  const Visit& visit, Stop& stop);
+  Status ScanCursor(Cursor& cursor, const std::string& begin, const std::string& end,
+                    Revision revision, const Visit& visit, Stop* stop);
+  Status ScanRecords(const std::string& begin, const std::string& end, Revision revision,
+                     const Visit& visit, Stop* stop = nullptr);
   Status ScanOne(std::string_view key, Revision revision, const Visit& visit);
 
   StoreState& state_;
   const storage::Engine& engine_;
   KeyCache& cache_;
-  DeadRanges& dead_;
   Pending* pending_;
   bool client_view_ = false;
   std::uint64_t scanned_ = 0;

@@ -141,7 +141,7 @@ std::optional<Parsed> Parse(const ImportPart& part, bool redis_model) {
 void Applier::EraseLayout() {
   writer_.DeleteRecord(layout::KeyRecord(redis::ordered::LayoutRecord(), kFresh));
   writer_.state().redis.totals = {};
-  writer_.state().cache.Clear();
+  ReplaceTable(writer_.state(), kFresh, /*none_stored=*/false);
 }
 
 Result<Applier::Response> Applier::Apply(ErasureStep step, const ImportPart& part) {

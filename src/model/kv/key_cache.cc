@@ -138,8 +138,7 @@ void KeyCache::Trim(KeyCacheMemory& memory) {
   constexpr int kSparedMax = 64;  // of those that were used, in one go
   const auto& ends = memory.ends_;
   int spared = 0;
-  const std::size_t dirty = std::min(memory.dirty_bytes(), memory.dirty_bytes_max());
-  while (memory.bytes_ + dirty > memory.bytes_max_) {
+  while (memory.bytes_ > memory.bytes_max_) {
     COT_ASSERT(ends.newer != &ends);
     Row& next = static_cast<Row&>(*ends.newer);
     if (next.used_ && spared++ < kSparedMax) {

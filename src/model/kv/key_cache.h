@@ -8,6 +8,7 @@
 #include <vector>
 
 #include "model/kv/layout.h"
+#include "model/kv/resident_memory.h"
 #include "runtime/cache_policy.h"
 
 namespace coterie::kv {
@@ -16,19 +17,18 @@ namespace coterie::kv {
 /// Outlives them. A cache grows over the bound between calls of its Trim.
 class KeyCacheMemory {
  public:
-  explicit KeyCacheMemory(std::size_t bytes_max) : bytes_max_(bytes_max) {}
+  explicit KeyCacheMemory(std::size_t bytes_max)
+      : bytes_max_(bytes_max), resident_(std::make_shared<ResidentMemory>(bytes_max)) {}
   KeyCacheMemory(const KeyCacheMemory&) = delete;
   KeyCacheMemory& operator=(const KeyCacheMemory&) = delete;
   /// For the node's pool (runtime/cache_pool.h). Resize trims as KeyCache::Trim does.
   runtime::CacheUse use() const { return {.bytes = bytes_, .touched = touched_}; }
   void Resize(std::size_t bytes_max);
   std::size_t bytes() const { return bytes_; }
-  /// DirtyRecords may take so much of the bound, and the caches make room for them.
-  std::size_t dirty_bytes_max() const { return bytes_max_ / 2; }
-  std::size_t dirty_bytes() const { return dirty_bytes_; }
+  /// Stores of the Redis model use this instead. It has a capacity of its own.
+  const std::shared_ptr<ResidentMemory>& resident() const { return resident_; }
 
  private:
-  friend class DirtyRecords;
   friend class KeyCache;
   struct Links {
     Links* newer = this;
@@ -48,7 +48,7 @@ class KeyCacheMemory {
   std::uint64_t touched_ = 0;
   std::size_t bytes_max_;
   std::size_t bytes_ = 0;
-  std::size_t dirty_bytes_ = 0;
+  const std::shared_ptr<ResidentMemory> resident_;
   // .older is the row that came last, .newer the one that goes next, unless it was used meanwhile:
   // then it comes once more [clock, Corbato 1968]. So a use writes to one row and not to three.
   Links ends_;

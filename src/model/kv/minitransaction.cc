@@ -4,6 +4,7 @@
 
 #include "base/assert.h"
 #include "base/coding.h"
+#include "base/varint_reader.h"
 #include "model/kv/apply.h"
 #include "model/kv/command_options.h"
 
@@ -18,18 +19,68 @@ constexpr char kTogetherTag = 9 << 3 | 2;
 constexpr unsigned kFateMask = 3;
 constexpr unsigned kComparedBit = 4;
 constexpr unsigned kAbsentBit = 8;
-constexpr unsigned kBits = 16;  // of an item's first byte
+constexpr unsigned kReplacedBit = 16;
+constexpr unsigned kBits = 32;  // of an item's first byte
+
+bool HasValue(const MiniItem& item) {
+  return item.fate == MiniItem::kPut || item.fate == MiniItem::kSpliced;
+}
+
+std::optional<Head> TakeReplaced(std::string_view& items) {
+  VarintReader in(items);
+  const Head head{.mod = in.Signed(),
+                  .create = in.Signed(),
+                  .version = in.Signed(),
+                  .value_bytes = in.Varint()};
+  items = in.rest();
+  const bool sound = in.ok() && head.create > 0 && head.create <= head.mod && head.live() &&
+                     head.version < INT64_MAX && head.value_bytes <= UINT32_MAX;
+  return sound ? std::optional(head) : std::nullopt;
+}
 
 }  // namespace
+
+void AppendSplice(std::string& splices, std::size_t offset, std::size_t erased,
+                  std::string_view inserted) {
+  PutVarint(splices, offset);
+  PutVarint(splices, erased);
+  PutLengthPrefixed(splices, inserted);
+}
+
+bool SplicesFit(std::string_view splices, std::size_t value_bytes) {
+  for (VarintReader in(splices); !in.rest().empty();) {
+    const std::uint64_t offset = in.Varint();
+    const std::uint64_t erased = in.Varint();
+    const std::string_view inserted = in.View();
+    if (!in.ok() || offset > value_bytes || erased > value_bytes - offset) return false;
+    value_bytes = value_bytes - erased + inserted.size();
+  }
+  return true;
+}
+
+void ApplySplices(std::string_view splices, std::string& value) {
+  for (VarintReader in(splices); !in.rest().empty();) {
+    const std::uint64_t offset = in.Varint();
+    const std::uint64_t erased = in.Varint();
+    value.replace(offset, erased, in.View());
+  }
+}
 
 void AppendItem(std::string& items, const MiniItem& item) {
   unsigned bits = item.fate;
   if (item.compared) bits |= kComparedBit;
   if (item.absent) bits |= kAbsentBit;
+  if (item.replaced) bits |= kReplacedBit;
   items.push_back(static_cast<char>(bits));
   PutLengthPrefixed(items, item.key);
   if (item.compared) PutVarint(items, static_cast<std::uint64_t>(*item.compared));
-  if (item.fate == MiniItem::kPut) PutLengthPrefixed(items, item.value);
+  if (const std::optional<Head>& head = item.replaced) {
+    for (const std::int64_t number : {head->mod, head->create, head->version}) {
+      PutVarint(items, static_cast<std::uint64_t>(number));
+    }
+    PutVarint(items, head->value_bytes);
+  }
+  if (HasValue(item)) PutLengthPrefixed(items, item.value);
 }
 
 std::string EncodeMinitransaction(const Minitransaction& transaction) {
@@ -67,7 +118,7 @@ std::optional<MiniItem> NextItem(std::string_view& items) {
   items.remove_prefix(1);
   const auto key = GetLengthPrefixed(items);
   const unsigned fate = bits & kFateMask;
-  if (!key || key->empty() || bits >= kBits || fate > MiniItem::kDeleted) return std::nullopt;
+  if (!key || key->empty() || bits >= kBits) return std::nullopt;
   MiniItem item{.key = *key,
                 .compared = {},
                 .absent = (bits & kAbsentBit) != 0,
@@ -78,7 +129,11 @@ std::optional<MiniItem> NextItem(std::string_view& items) {
     if (!revision) return std::nullopt;
     item.compared = static_cast<Revision>(*revision);
   }
-  if (item.fate == MiniItem::kPut) {
+  if ((bits & kReplacedBit) != 0) {
+    item.replaced = TakeReplaced(items);
+    if (!item.replaced) return std::nullopt;
+  }
+  if (HasValue(item)) {
     const auto value = GetLengthPrefixed(items);
     if (!value) return std::nullopt;
     item.value = *value;
@@ -86,17 +141,18 @@ std::optional<MiniItem> NextItem(std::string_view& items) {
   return item;
 }
 
-Result<Applier::Response> Applier::Apply(const Minitransaction& transaction) {
+Result<Applier::Response> Applier::Apply(const Minitransaction& transaction,
+                                         const KeyRanges* kept) {
   std::vector<MiniItem> items;
   bool writes = false;
   for (std::string_view rest = transaction.items; !rest.empty();) {
     const auto item = NextItem(rest);
-    if (!item || (!items.empty() && items.back().key >= item->key)) {
+    if (!item || item->fate == MiniItem::kSpliced ||
+        (!items.empty() && items.back().key >= item->key)) {
       return Fail(ErrorCode::kMalformed, "minitransaction");
     }
     items.push_back(*item);
     if (item->fate == MiniItem::kKept) continue;
-    writer_.state().dirty.Expect(item->key);
     writer_.state().cache.Expect(item->key);
     writes = true;
   }
@@ -114,7 +170,9 @@ Result<Applier::Response> Applier::Apply(const Minitransaction& transaction) {
     COT_ASSIGN(before[i], Old(item.key));
     const Revision mod = before[i].live() ? before[i].mod : 0;
     if (!same && item.compared && mod != *item.compared) response.set_succeeded(false);
+    if (kept != nullptr && !kept->Contains(item.key)) before[i] = {};
   }
+  if (kept != nullptr && response.succeeded()) COT_TRY(writer_.Clear(*kept));
   for (std::size_t i = 0; i < items.size() && response.succeeded(); ++i) {
     const MiniItem& item = items[i];
     if (item.fate == MiniItem::kPut) {
@@ -122,8 +180,7 @@ Result<Applier::Response> Applier::Apply(const Minitransaction& transaction) {
     } else if (item.fate == MiniItem::kDeleted && before[i].live()) {
       writer_.Delete(item.key, before[i]);
     } else if (item.fate == MiniItem::kDeleted) {
-      writer_.NoteDeletion(item.key);
-      writer_.state().hub.Wake(item.key);  // a blocked Redis client may have missed an element
+      writer_.DeleteAbsent(item.key);
     }
   }
   // The leader predicts the revision, and WATCH must notice a key that came and went in it.

@@ -15,14 +15,26 @@ namespace coterie::kv {
 
 /// One key of it.
 struct MiniItem {
-  enum Fate : std::uint8_t { kKept, kPut, kDeleted };
+  /// kSpliced is only for effects, from version 12 on.
+  enum Fate : std::uint8_t { kKept, kPut, kDeleted, kSpliced };
 
   std::string_view key;
   std::optional<Revision> compared;  ///< what its mod_revision has to be; 0: it is not there
   bool absent = false;               ///< it was not there when the transaction was decided
   Fate fate = kKept;
-  std::string_view value;  ///< of a put
+  std::string_view value;  ///< of a put, or the splices
+  /// Only in effects, from version 12 on: the live version that it replaces, so that a replica need
+  /// not read it.
+  std::optional<Head> replaced = {};
 };
+
+/// Appends to the value of a kSpliced item. Each splice applies to the result of those before it.
+void AppendSplice(std::string& splices, std::size_t offset, std::size_t erased,
+                  std::string_view inserted);
+/// Whether they are well formed, and stay within a value that has `value_bytes` at first.
+bool SplicesFit(std::string_view splices, std::size_t value_bytes);
+/// Requires: SplicesFit.
+void ApplySplices(std::string_view splices, std::string& value);
 
 /// Appends to the items of a minitransaction. Requires: keys come in order, each once.
 void AppendItem(std::string& items, const MiniItem& item);

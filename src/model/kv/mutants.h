@@ -14,6 +14,14 @@ enum class Mutant {
   kForgetStoredDeleted,  ///< a deletion is dropped from memory although the engine has the record
   kIgnorePredecessor,    ///< effects are applied after any write with the expected revision
   kForgetDeletions,      ///< LastChange does not report a deletion that left no tombstone
+  kStayComplete,         ///< the table counts as complete after an eviction
+  kLoadPastEviction,     ///< loading goes on although a record was evicted
+  kKeepOldVersion,   ///< a record without a version is written behind the version that it replaces
+  kKeepUnversioned,  ///< purging leaves a replaced record that has no version
+  kOverwritePinned,  ///< a checkpoint overwrites what a reader has pinned
+  kOverwriteUnpurged,  ///< a checkpoint writes no versions although some are still to be purged
+  kClearPinned,        ///< clearing takes the records away from pinned readers
+  kForgetCleared,      ///< LastChange does not report the deletions of a clear
 };
 inline Mutant active_mutant = Mutant::kNone;
 }  // namespace coterie::kv

@@ -38,8 +38,13 @@ void PrefetchTxn(const Store& store, const etcdserverpb::TxnRequest& txn) {
 void PrefetchCommand(const Store& store, std::string_view command) {
   if (const auto put = DecodePut(command)) return PrefetchKeys(store, put->key);
   if (auto effects = DecodeEffects(command)) {
+    if (!HasRedisModel(store) || CheckpointStatsOf(store).complete) return;
     while (const auto item = NextItem(effects->items)) {
-      if (!item->absent) std::ignore = store.LastChange(item->key);
+      if (item->fate == MiniItem::kSpliced) {
+        PrefetchKeys(store, item->key);
+      } else if (!item->absent && !item->replaced) {
+        std::ignore = store.LastChange(item->key);
+      }
     }
     return;
   }

@@ -84,8 +84,8 @@ Result<bool> Store::PurgeSome(std::size_t records_max) {
     COT_TRY(CountSome(*state_, 4 * records_max));
     return true;
   }
-  Revision upto = PurgeableRevision(*state_);
-  if (!state_->read_at.empty()) upto = std::min(upto, *state_->read_at.begin());
+  if (state_->ingesting()) return false;
+  const Revision upto = std::min(PurgeableRevision(*state_), OldestPin(*state_));
   COT_ASSIGN(const bool more, PurgeEvents(*state_, upto, records_max));
   if (more) return true;
   return PurgeVersionLists(*state_, PurgeableStamp(*state_, upto), records_max);

@@ -7,6 +7,7 @@
 #include "base/coding.h"
 #include "model/kv/erasing_import.h"
 #include "model/kv/range_reader.h"
+#include "model/kv/resident_reads.h"
 #include "model/kv/state.h"
 #include "model/kv/version_iterator.h"
 
@@ -15,6 +16,7 @@ namespace {
 
 // So many versions of a key are stepped over before a seek is cheaper.
 constexpr int kStepsBeforeSeek = 6;
+constexpr std::size_t kLaterKeysMax = 256;  // each costs a seek
 
 /// Of a key, whose oldest record `at` is on: the newest at or before `revision`.
 struct Found {
@@ -55,6 +57,19 @@ Result<Found> TakeKey(storage::Iterator& at, Revision revision) {
   return found;
 }
 
+void ScanLiveBackwards(const ResidentTable& table, Revision revision, std::string_view key,
+                       std::string_view end, const Store::Visit& visit, std::string* stopped_at) {
+  std::size_t later_keys = 0;
+  VisitLiveBackwards(table, key, end, [&](const ResidentRecord& record) {
+    const ResidentVersion* const version = record.At(revision);
+    if (version != nullptr && version->live())
+      return visit(record.key(), version->value(), version->mod());
+    if (stopped_at == nullptr || ++later_keys < kLaterKeysMax) return true;
+    *stopped_at = record.key();
+    return false;
+  });
+}
+
 }  // namespace
 
 Status RangeReader::VisitBackwards(const Store& store, std::string_view key,
@@ -67,17 +82,20 @@ Status ScanBackwards(StoreState& state, Revision revision, std::string_view key,
                      std::string* stopped_at) {
   COT_TRY(CheckNotErased(state, revision));
   COT_ASSERT(state.engine != nullptr);
+  if (state.redis_model() && state.table->AllLiveAt(revision)) {
+    ScanLiveBackwards(*state.table, revision, key, EndOfLive(range_end), visit, stopped_at);
+    return Ok();
+  }
   const std::string begin = layout::KeyPrefix(key);
   const std::string end = layout::KeyRangeEnd(range_end);
   if (begin >= end) return Ok();
-  const auto at = IterateVersions(state, begin, end);
+  const auto at = IterateVersions(state, begin, end, revision);
   std::string scratch;
-  constexpr std::size_t kLaterKeysMax = 256;  // each costs a seek
   std::size_t later_keys = 0;
   // TakeKey ignores the puts of an unfinished command, which are about to become visible.
   const bool learns = revision == state.meta.revision && !state.unfinished &&
                       state.staged.phase != StagedTxn::kCommitting;
-  ReverseDeadRangeScan dead(state.dead, begin, end, revision, learns);
+  ReverseDeadRangeScan dead(DeadRangesAt(state, revision), begin, end, revision, learns);
   std::string position = dead.Skip(end);
   if (position > begin) position == end ? at->SeekToLast() : at->SeekForPrev(position);
   while (position > begin && at->Valid()) {

@@ -5,21 +5,14 @@
 #include "base/coding.h"
 #include "base/varint_reader.h"
 #include "model/kv/apply.h"
-#include "model/kv/command_options.h"
-#include "model/kv/mutants.h"
 #include "model/kv/range_reader.h"
+#include "model/kv/redis_command.h"
 #include "model/redis/keys/key_record.h"
 
 namespace coterie::kv {
 namespace {
 
 using redis::ordered::kReservedPrefix;
-
-// Field 14 of Command, as bytes: one of the kinds below, and for effects their fields.
-constexpr char kRedisCommandTag = (14 << 3) | 2;
-constexpr char kSwitchKind = 1;
-constexpr char kKeepHistoryKind = 2;
-constexpr char kEffectsKind = 3;
 
 // Replicas must agree on these. A reader renews the history when it is so many revisions past the
 // last renewal, and a compaction twice as far past that ends it.
@@ -104,12 +97,8 @@ std::string EncodeEffects(const Effects& effects) {
 }
 
 std::optional<Effects> DecodeEffects(std::string_view command) {
-  if (!command.starts_with(kRedisCommandTag)) return std::nullopt;
-  TakeOptions(command);
-  command.remove_prefix(1);
-  auto in = GetLengthPrefixed(command);
-  if (!in || !command.empty() || !in->starts_with(kEffectsKind)) return std::nullopt;
-  in->remove_prefix(1);
+  auto in = FieldsOfRedisCommand(command, kEffectsKind);
+  if (!in) return std::nullopt;
   const auto id = GetFixed64(*in);
   const auto after_id = id ? GetFixed64(*in) : std::nullopt;
   const auto revision = after_id ? GetVarint(*in) : std::nullopt;
@@ -121,6 +110,8 @@ std::optional<Effects> DecodeEffects(std::string_view command) {
 }
 
 bool HasRedisModel(const Store& store) { return RangeReader::StateOf(store).redis_model(); }
+void UseResidentFormat(Store& store) { RangeReader::StateOf(store).resident_format = true; }
+bool HasResidentFormat(const Store& store) { return RangeReader::StateOf(store).resident_format; }
 bool KeepsHistory(const Store& store) { return RangeReader::StateOf(store).keeps_history(); }
 std::uint64_t AppliedPuts(const Store& store) { return RangeReader::StateOf(store).applied_puts; }
 
@@ -164,7 +155,8 @@ void Applier::PutCompleteLayout() {
   const std::string value = redis::ordered::EncodeKeyLayout({.complete = true});
   const Head head{.mod = kFreshRevision, .create = kFreshRevision, .version = 1};
   writer_.Import(redis::ordered::LayoutRecord(), head, value);
-  writer_.state().cache.Set(redis::ordered::LayoutRecord(), head.WithValue(value), value);
+  ResidentTable& table = *writer_.state().table;
+  table.ChangeStored(table.FindOrAdd(redis::ordered::LayoutRecord()), head, value);
 }
 
 Status Applier::SwitchToRedisModel() {
@@ -175,16 +167,19 @@ Status Applier::SwitchToRedisModel() {
                 "the keyspace has leases, which the Redis model does not support; revoke them");
   }
   writer_.EndBatch();
+  state.cache.Clear();
   state.deletions.Reset(state.meta.revision);
   if (state.meta.revision == kFreshRevision) {
     state.redis = {.since = kFreshRevision, .counted = true};
     state.meta.compacted = kFreshRevision;
+    ReplaceTable(state, kFreshRevision, /*none_stored=*/true);
     PutCompleteLayout();
     state.redis.totals = std::exchange(state.redis.unfinished, {});
     return Ok();
   }
   // Feeds may be reading the history, so it goes on until a compaction has passed them.
   state.redis = {.since = writer_.next(), .history_renewed = writer_.next()};
+  ReplaceTable(state, writer_.next(), /*none_stored=*/false);
   writer_.ForceRevision();
   return Ok();
 }
@@ -200,23 +195,10 @@ void Applier::KeepHistory() {
   state.redis.history_renewed = writer_.current();
 }
 
-Result<Applier::Response> Applier::Apply(const Effects& effects) {
-  StoreState& state = writer_.state();
-  const bool follows = effects.after_id == 0 || effects.after_id == state.redis.last_effects ||
-                       COT_KV_MUTANT(kIgnorePredecessor);
-  const bool holds =
-      state.redis_model() && follows && effects.after_revision == state.meta.revision;
-  COT_ASSIGN(Response response, Apply(Minitransaction{.decided_at = holds ? state.meta.revision : 0,
-                                                      .then_only = true,
-                                                      .events_together = true,
-                                                      .items = effects.items}));
-  if (holds) state.redis.last_effects = effects.id;
-  return response;
-}
-
 std::optional<Result<Applier::Response>> Applier::ApplyRedisCommand(std::string_view payload) {
   if (!payload.starts_with(kRedisCommandTag)) return std::nullopt;
   if (const auto effects = DecodeEffects(payload)) return Apply(*effects);
+  if (const auto clear = DecodeClear(payload)) return Apply(*clear);
   if (payload == EncodeKeepHistory()) {
     KeepHistory();
   } else if (payload != EncodeSwitchToRedisModel()) {

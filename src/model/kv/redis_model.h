@@ -22,6 +22,11 @@ class Store;
 /// restored. Requires: Feature::kRedisModel is active.
 std::string EncodeSwitchToRedisModel();
 bool HasRedisModel(const Store& store);
+/// Tells a store that Feature::kRedisResidentRecords is active, so that its checkpoints need no
+/// versions. It is not stored.
+void UseResidentFormat(Store& store);
+/// Whether that was called, so that the effects of version 12 may be proposed.
+bool HasResidentFormat(const Store& store);
 
 /// The letter X of a record whose name begins with "\0redis/X/"; '\0' for any other.
 char SectionOf(std::string_view record);
@@ -76,7 +81,8 @@ struct Effects {
   /// The effects that must have been applied last; 0: `after_revision` was committed when it was
   /// read. A revision that is only expected may turn out to be that of another write.
   std::uint64_t after_id = 0;
-  std::string_view items;  ///< see AppendItem; in order, and each record once
+  /// See AppendItem; each record once. In order before version 12, and while there is history.
+  std::string_view items;
 };
 std::string EncodeEffects(const Effects& effects);
 /// nullopt: the command is another. Views are into `command`.
@@ -91,6 +97,7 @@ struct CheckpointStats {
   std::size_t dirty_records = 0;  ///< changed, and only in memory
   std::size_t dirty_bytes = 0;
   std::uint64_t written_records = 0;  ///< from memory to the engine, since the store was opened
+  bool complete = false;              ///< all records are resident
 };
 CheckpointStats CheckpointStatsOf(const Store& store);
 

@@ -72,7 +72,8 @@ bool StageParts(Writer& writer, const StagedCommand& stage, Term term) {
     if (!items) return false;
     parts.push_back(*items);
     while (!items->empty()) {
-      if (!NextItem(*items)) return false;
+      const auto item = NextItem(*items);
+      if (!item || item->fate == MiniItem::kSpliced) return false;
     }
   }
   if (stage.part == 0) {

@@ -1,6 +1,7 @@
 #pragma once
 
 #include <cstdint>
+#include <list>
 #include <memory>
 #include <optional>
 #include <set>
@@ -10,7 +11,6 @@
 
 #include "model/kv/checkpoint.h"
 #include "model/kv/deletion_log.h"
-#include "model/kv/dirty_records.h"
 #include "model/kv/import.h"
 #include "model/kv/key_cache.h"
 #include "model/kv/key_ranges.h"
@@ -18,6 +18,7 @@
 #include "model/kv/lease_table.h"
 #include "model/kv/range.h"
 #include "model/kv/receipts.h"
+#include "model/kv/resident_reads.h"
 #include "model/kv/staged_txn.h"
 #include "model/kv/store.h"
 #include "model/kv/txn.h"
@@ -47,19 +48,34 @@ struct Unfinished {
   std::uint32_t changes = 0;
 };
 
-/// What a Store is made of. The Engine and `dirty` hold the truth; the rest is derived, or bounded.
+/// The records before a clear, for as long as a reader has pinned them.
+struct ClearedRecords {
+  Revision from = 0;
+  Revision until = 0;       ///< the revision of the clear
+  std::uint64_t bytes = 0;  ///< in the engine
+  std::shared_ptr<ResidentTable> table;
+  std::unique_ptr<storage::ReadView> view;
+  DeadRanges dead;
+};
+
+/// What a Store is made of. The Engine and `table` hold the truth; the rest is derived, or bounded.
 struct StoreState {
-  explicit StoreState(StoreOptions o)
+  StoreState(runtime::Executor& executor, StoreOptions o)
       : options(std::move(o)),
         cache(options.key_cache ? options.key_cache
                                 : std::make_shared<KeyCacheMemory>(options.key_cache_bytes_max)),
-        dirty(cache.memory()),
-        hub(options.watch_ring_bytes_max) {}
+        hub(options.watch_ring_bytes_max),
+        table_work(executor),
+        checkpoint_due(executor) {}
+  ~StoreState();
 
   bool redis_model() const { return redis.since != 0; }
   bool keeps_history() const { return !redis_model() || redis.history_renewed != 0; }
   /// The first revision whose events are in the Engine.
   Revision events_from() const { return keeps_history() ? meta.compacted : meta.revision + 1; }
+  ResidentMemory& resident_memory() const { return *cache.memory()->resident(); }
+  /// Whether the engine is taking a checkpoint's file. Nothing else may be written meanwhile.
+  bool ingesting() const { return checkpoint && checkpoint->ingestion != nullptr; }
 
   StoreOptions options;
   storage::Engine* engine = nullptr;
@@ -76,8 +92,7 @@ struct StoreState {
   std::optional<Unfinished> unfinished;
   StagedTxn staged;
   Revision large_revision = 0;  ///< see LastLargeRevision
-  KeyCache cache;
-  DirtyRecords dirty;  ///< hides what `cache` and the Engine have of the same records
+  KeyCache cache;               ///< of the etcd model
   DeadRanges dead;
   PageCounts pages;
   LeaseTable leases;
@@ -91,12 +106,38 @@ struct StoreState {
   Revision loaded_revision = 0;
   // Of the Redis model:
   RedisMeta redis;
+  runtime::Notification table_work;  ///< this and the next: see table_upkeep.h
+  runtime::Notification checkpoint_due;
+  std::shared_ptr<ResidentTable> table;  ///< hides what the Engine has of the same records
+  std::list<ClearedRecords> cleared;     ///< the oldest first
+  std::vector<std::shared_ptr<ResidentTable>> retired;  ///< to be freed in steps
+  Revision cleared_at = 0;       ///< the last clear since the store was loaded
+  bool resident_format = false;  ///< see UseResidentFormat
+  StoredForms forms;
+  LogIndex checkpoint_requested;
+  std::string read_value;  ///< what ReadRecord has returned, unless that was resident
   VersionLists lists;
   DeletionLog deletions;
   std::optional<PendingCheckpoint> checkpoint;
   std::optional<PendingCount> count;
   std::uint64_t written_out = 0;  ///< see CheckpointStats
 };
+
+/// False while a paused command or a restore has versions above the store's revision.
+inline bool IsSettled(const StoreState& state) {
+  return !state.unfinished && state.staged.phase != StagedTxn::kCommitting &&
+         !state.import.running();
+}
+/// Drops the table and its checkpoint. A store of the Redis model gets an empty one, for an engine
+/// that has no version after `revision`.
+void ReplaceTable(StoreState& state, Revision revision, bool none_stored);
+/// Evicts what is beyond the memory's capacity. Not within a read, or before a batch is written.
+void TrimTable(StoreState& state);
+/// Retires the ClearedRecords that no reader has pinned.
+void ReleaseCleared(StoreState& state, bool pinned_too);
+/// Null: the store was not cleared since `revision`.
+ClearedRecords* ClearedAt(StoreState& state, Revision revision);
+DeadRanges& DeadRangesAt(StoreState& state, Revision revision);
 
 /// See Store::LastChange; `head` is the key's newest change that the store still has.
 Revision LastChangeOf(const StoreState& state, std::string_view key, const Head& head);

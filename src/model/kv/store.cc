@@ -21,18 +21,24 @@ constexpr Knob kCountedAtSwitch{"kv.counted_at_switch", 1000};
 /// Writes the dirty records, or as many as one turn may. False: some remain.
 Result<bool> WriteAllDirty(StoreState& state) {
   const std::size_t records_max = state.options.apply_records_max;
-  while (state.checkpoint || !state.dirty.empty()) {
-    COT_TRY(AdvanceCheckpoint(state, records_max == 0 ? SIZE_MAX : records_max, 0));
-    if (records_max > 0) break;
+  const auto remain = [&state] {
+    return state.checkpoint || (state.table != nullptr && state.table->dirty_records() > 0);
+  };
+  while (remain()) {
+    COT_TRY(AdvanceCheckpoint(state, {.records_max = records_max == 0 ? SIZE_MAX : records_max,
+                                      .blocks = records_max == 0}));
+    if (records_max > 0 || state.ingesting()) break;
   }
-  return !state.checkpoint && state.dirty.empty();
+  return !remain();
 }
 
-/// A checkpoint writes twice as much as commands change meanwhile, so it always ends.
+/// A checkpoint passes twice as much as commands change meanwhile, so it always ends.
 Status PaceCheckpoint(StoreState& state, std::size_t records, std::size_t bytes) {
-  if (!state.checkpoint && !state.dirty.full()) return Ok();
+  if (!NeedsCheckpoint(state)) return Ok();
+  state.checkpoint_due.NotifyAll();
   COT_TRY(
-      AdvanceCheckpoint(state, std::max(2 * records, kCheckpointRecordsMin.value()), 2 * bytes));
+      AdvanceCheckpoint(state, {.records_max = std::max(2 * records, kCheckpointRecordsMin.value()),
+                                .bytes_min = 2 * bytes}));
   return Ok();
 }
 
@@ -43,7 +49,8 @@ Revision LastChangeOf(const StoreState& state, std::string_view key, const Head&
   return std::max(head.mod, state.deletions.Last(key));
 }
 
-Store::Store(runtime::Executor&, StoreOptions options) : state_(std::make_unique<State>(options)) {}
+Store::Store(runtime::Executor& executor, StoreOptions options)
+    : state_(std::make_unique<State>(executor, std::move(options))) {}
 Store::~Store() = default;
 
 Status Store::Load(storage::Engine& engine) {
@@ -91,7 +98,7 @@ Revision Store::revision() const { return state_->meta.revision; }
 Revision Store::compact_revision() const { return state_->meta.compacted; }
 std::uint64_t Store::approximate_bytes() const {
   COT_ASSERT(state_->engine != nullptr);
-  return state_->engine->ApproximateBytes({}, {}) + state_->dirty.bytes();
+  return state_->engine->ApproximateBytes({}, {}) + CheckpointStatsOf(*this).dirty_bytes;
 }
 
 std::size_t Store::watchers() const { return state_->hub.watchers(); }
@@ -108,6 +115,10 @@ Result<std::vector<std::unique_ptr<model::StateMachine::Answer>>> Store::Apply(
   if (!write_back) {
     COT_ASSIGN(const bool written, WriteAllDirty(*state_));
     if (!written) return answers;
+  } else if (state_->ingesting() && state_->resident_memory().exhausted()) {
+    // An ingestion cannot be hurried, so the writers wait for it.
+    COT_TRY(PaceCheckpoint(*state_, 0, 0));
+    if (state_->ingesting()) return answers;
   }
   const std::uint64_t bytes_before = state_->written_bytes;
   Writer writer(*state_, write_back);

@@ -120,6 +120,10 @@ class Store final : public model::StateMachine {
       std::span<const Command> commands, LogIndex upto, Term upto_term) override;
   LogIndex checkpointed() const override;
   Status Checkpoint() override;
+  bool checkpoints_rarely() const override;
+  void RequestCheckpoint() override;
+  bool checkpoint_in_flight() const override;
+  bool waiting() const override;
 
   Revision revision() const;
   Revision compact_revision() const;

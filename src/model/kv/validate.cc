@@ -4,6 +4,7 @@
 #include <string_view>
 
 #include "base/coding.h"
+#include "model/kv/clear.h"
 #include "model/kv/command_codec.h"
 #include "model/kv/import.h"
 #include "model/kv/key_ranges.h"
@@ -190,6 +191,7 @@ bool Puts(const TxnRequest& request, bool redis_model) {
 }
 bool Puts(std::string_view items, bool redis_model) {
   while (const auto item = NextItem(items)) {
+    if (item->fate == MiniItem::kSpliced) return true;
     if (item->fate == MiniItem::kPut && IsAddition(item->key, item->value, redis_model))
       return true;
   }
@@ -202,6 +204,7 @@ bool Store::Adds(std::string_view command) const {
   if (DecodeImport(command)) return true;
   const bool redis_model = HasRedisModel(*this);
   if (const auto effects = DecodeEffects(command)) return Puts(effects->items, redis_model);
+  if (const auto clear = DecodeClear(command)) command = clear->minitransaction;
   if (const auto mini = DecodeMinitransaction(command)) return Puts(mini->items, redis_model);
   if (auto staged = DecodeStaged(command)) {
     while (const auto items = GetLengthPrefixed(staged->parts)) {

@@ -72,22 +72,25 @@ Result<VersionList> ParseVersionList(std::string_view bytes) {
   return list;
 }
 
+// No record is overwritten while there are lists, so one without a version is older than they all.
+void DeleteReplaced(const StoredForms& forms, const ListedVersion& version, storage::Batch& batch) {
+  if (forms.MayBeVersioned(version.replaced)) {
+    batch.Delete(layout::KeyRecord(version.key, version.replaced));
+  }
+  if (forms.MayBeUnversioned(version.replaced) && !COT_KV_MUTANT(kKeepUnversioned)) {
+    batch.Delete(UnversionedRecord(version.key));
+  }
+}
+
 }  // namespace
 
 void VersionWriter::Write(std::string_view key, const Head& head, std::string_view value,
-                          Revision replaced, bool used) {
+                          Revision replaced) {
   batch_.Put(layout::KeyRecord(key, head.mod), layout::EncodeVersion(head, value));
-  used ? state_.cache.Set(key, head, value) : state_.cache.Follow(key, head, value);
   AppendListed(entries_,
                {.key = key, .revision = head.mod, .replaced = replaced, .live = head.live()});
   newest_ = std::max(newest_, head.mod);
   if (++entry_count_ >= kListEntriesMax.value() || entries_.size() >= kListBytesMax) EndList();
-}
-
-void VersionWriter::WriteOut(DirtyRecords::Row& row) {
-  Write(row.key(), row.head(), row.value(), row.stored, row.used);
-  row.stored = row.head().live() ? row.head().mod : 0;
-  ++state_.written_out;
 }
 
 void VersionWriter::EndList() {
@@ -136,6 +139,11 @@ Status LoadVersionLists(StoreState& state, Revision revision) {
   return state.engine->Write(std::move(batch));
 }
 
+void DropVersionLists(StoreState& state, storage::Batch& batch) {
+  if (std::exchange(state.lists.first, state.lists.end) == state.lists.end) return;
+  batch.DeleteRange(layout::SpaceBegin(kVersionListSpace), layout::SpaceEnd(kVersionListSpace));
+}
+
 Result<bool> PurgeVersionLists(StoreState& state, Revision upto, std::size_t records_max) {
   VersionLists lists = state.lists;
   storage::Batch batch;
@@ -151,7 +159,7 @@ Result<bool> PurgeVersionLists(StoreState& state, Revision upto, std::size_t rec
     std::size_t deletions = 0;
     std::string_view first_deleted;
     for (const ListedVersion& version : list.versions) {
-      if (version.replaced != 0) batch.Delete(layout::KeyRecord(version.key, version.replaced));
+      if (version.replaced != 0) DeleteReplaced(state.forms, version, batch);
       replaced += version.replaced != 0 ? 1 : 0;
       if (version.live) continue;
       batch.Delete(layout::KeyRecord(version.key, version.revision));

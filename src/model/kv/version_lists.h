@@ -6,7 +6,6 @@
 #include <string_view>
 
 #include "base/status.h"
-#include "model/kv/dirty_records.h"
 #include "model/kv/layout.h"
 #include "model/kv/pending.h"
 
@@ -26,16 +25,13 @@ struct VersionLists {
   Revision last_stamp = 0;
 };
 
-/// Adds versions and their lists to a batch, and keeps the key cache equal to the engine.
+/// Adds versions and their lists to a batch.
 class VersionWriter {
  public:
   VersionWriter(StoreState& state, Pending& batch) : state_(state), batch_(batch) {}
 
-  /// `replaced`: see DirtyRecords::Row::stored. `used`: see Row::used.
-  void Write(std::string_view key, const Head& head, std::string_view value, Revision replaced,
-             bool used);
-  /// The row must be changed or removed afterwards.
-  void WriteOut(DirtyRecords::Row& row);
+  /// `replaced`: see ResidentRecord::stored.
+  void Write(std::string_view key, const Head& head, std::string_view value, Revision replaced);
   /// Must be called before the batch is written.
   void EndList();
 
@@ -49,6 +45,8 @@ class VersionWriter {
 
 /// Finds the lists, and deletes the versions that are newer than `revision`.
 Status LoadVersionLists(StoreState& state, Revision revision);
+/// For a batch that deletes all versions.
+void DropVersionLists(StoreState& state, storage::Batch& batch);
 /// Deletes what about `records_max` versions of revisions up to `upto` have replaced. True: there
 /// is more. A cache miss leaves everything as it was.
 Result<bool> PurgeVersionLists(StoreState& state, Revision upto, std::size_t records_max);

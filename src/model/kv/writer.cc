@@ -6,31 +6,59 @@
 #include "base/assert.h"
 #include "base/coding.h"
 #include "model/kv/event_reader.h"
-#include "model/kv/mutants.h"
 
 namespace coterie::kv {
 
+Head Writer::BeginPut(std::string_view key, std::string_view value, const Head& old,
+                      std::int64_t lease) {
+  if (!old.live()) state_.dead.Revive(key);
+  ++state_.applied_puts;
+  return {.mod = next(),
+          .create = old.live() ? old.create : next(),
+          .version = old.version + 1,
+          .lease = lease,
+          .value_bytes = value.size()};
+}
+
+void Writer::Put(ResidentRecord& record, std::string_view value, const Head& old) {
+  const Head head = BeginPut(record.key(), value, old, 0);
+  Record(record.key(), old, head, value);
+  StoreResident(record, old, head, value);
+}
+
+void Writer::Delete(ResidentRecord& record, const Head& old) {
+  if (!old.live()) {
+    DeleteAbsent(record.key());
+    return state_.table->Release(record);
+  }
+  NoteDeletion(record.key());
+  Record(record.key(), old, Head{.mod = next()}, {});
+  StoreResident(record, old, Head{.mod = next()}, {});
+}
+
+void Writer::DeleteAbsent(std::string_view key) {
+  NoteDeletion(key);
+  state_.hub.Wake(key);  // a blocked Redis client may have missed an element
+}
+
 void Writer::Put(std::string_view key, std::string_view value, const Head& old,
                  std::int64_t lease) {
-  const Head head{.mod = next(),
-                  .create = old.live() ? old.create : next(),
-                  .version = old.version + 1,
-                  .lease = lease,
-                  .value_bytes = value.size()};
-  if (!old.live()) state_.dead.Revive(key);
+  if (state_.redis_model()) return Put(state_.table->FindOrAdd(key), value, old);
+  const Head head = BeginPut(key, value, old, lease);
   const std::int64_t old_lease = old.live() ? old.lease : 0;
   if (old_lease != lease) {
     if (old_lease != 0) pending_.Delete(layout::AttachmentRecord(old_lease, key));
     if (lease != 0) pending_.Put(layout::AttachmentRecord(lease, key), std::string());
   }
-  ++state_.applied_puts;
+  StoreVersion(key, head, value);
   Record(key, old, head, value);
 }
 
 void Writer::Delete(std::string_view key, const Head& old) {
   COT_ASSERT(old.live());
+  if (state_.redis_model()) return Delete(state_.table->FindOrAdd(key), old);
   if (old.lease != 0) pending_.Delete(layout::AttachmentRecord(old.lease, key));
-  NoteDeletion(key);
+  StoreVersion(key, Head{.mod = next()}, {});
   Record(key, old, Head{.mod = next()}, {});
 }
 
@@ -47,49 +75,30 @@ void Writer::NoteDeletion(std::string_view key) {
   if (section != 'e' && section != 's' && section != 'd') state_.deletions.Note(key, next());
 }
 
-void Writer::StoreVersion(std::string_view key, const Head& old, const Head& head,
-                          std::string_view value) {
-  if (!state_.redis_model()) {
-    pending_.Put(layout::KeyRecord(key, head.mod), layout::EncodeVersion(head, value));
-    client_here_ ? state_.cache.Set(key, head, value) : state_.cache.Follow(key, head, value);
-    return;
-  }
+void Writer::StoreVersion(std::string_view key, const Head& head, std::string_view value) {
+  pending_.Put(layout::KeyRecord(key, head.mod), layout::EncodeVersion(head, value));
+  client_here_ ? state_.cache.Set(key, head, value) : state_.cache.Follow(key, head, value);
+}
+
+void Writer::StoreResident(ResidentRecord& record, const Head& old, const Head& head,
+                           std::string_view value) {
+  const std::string_view key = record.key();
   const auto bytes_of = [key](const Head& version) {
     return version.live() ? static_cast<std::int64_t>(key.size() + version.value_bytes) : 0;
   };
   state_.redis.unfinished.Add(key, {.records = (head.live() ? 1 : 0) - (old.live() ? 1 : 0),
                                     .bytes = bytes_of(head) - bytes_of(old)});
-  if (write_back_) return StoreDirty(key, old, head, value);
-  versions_.Write(key, head, value, old.live() ? old.mod : 0, client_here_);
-}
-
-bool Writer::IsPinned(Revision revision) const {
-  const bool by_reader = !state_.read_at.empty() && revision <= *state_.read_at.rbegin();
-  const bool by_checkpoint = state_.checkpoint && revision <= state_.checkpoint->meta.revision;
-  return !absorbs_ || (by_reader && !COT_KV_MUTANT(kAbsorbPinned)) ||
-         (by_checkpoint && !COT_KV_MUTANT(kAbsorbCheckpointed));
-}
-
-void Writer::StoreDirty(std::string_view key, const Head& old, const Head& head,
-                        std::string_view value) {
-  DirtyRecords::Row* row = state_.dirty.Find(key);
-  if (row == nullptr) {
-    row = &state_.dirty.Add(key);
-    row->stored = old.live() ? old.mod : 0;
-  } else if (IsPinned(row->head().mod)) {
-    versions_.WriteOut(*row);
+  if (write_back_) {
+    return state_.table->Change(record, old, head, value, StorePins(state_, /*current=*/!absorbs_));
   }
-  const bool leaves_nothing = row->stored == 0 || COT_KV_MUTANT(kForgetStoredDeleted);
-  if (!head.live() && leaves_nothing) return state_.dirty.Remove(*row);
-  row->used = row->used || client_here_;
-  state_.dirty.Set(*row, head, value);
+  versions_.Write(key, head, value, old.live() ? old.mod : 0);
+  state_.table->ChangeStored(record, head, value);
 }
 
 void Writer::Record(std::string_view key, const Head& old, const Head& head,
                     std::string_view value) {
   COT_ASSERT(old.mod < head.mod);
   const Revision prev_mod = old.live() ? old.mod : 0;
-  StoreVersion(key, old, head, value);
   if (state_.keeps_history() && events_together_) {
     event_.clear();
     layout::AppendEvent(event_, head.live(), head.mod, prev_mod, key);
@@ -154,6 +163,7 @@ void Writer::RestartHistory(Revision revision) {
   state_.meta.revision = std::max(state_.meta.revision, revision);
   state_.meta.compacted = state_.meta.revision;
   state_.cache.Clear();
+  ReplaceTable(state_, state_.meta.revision, /*none_stored=*/false);
   state_.pages.Clear();
   state_.dead.Clear();
 }
@@ -208,9 +218,10 @@ Status Writer::Commit(LogIndex index, Term term) {
   }
   if (!pending_.empty()) COT_TRY(state_.engine->Write(pending_.Take()));
   if (!write_back_) state_.checkpointed = state_.meta;
+  if (cleared_) COT_TRY(CheckpointCleared(state_));
   // Readers notice the load, as they do after a snapshot from another replica.
   if (ends_reads_) COT_TRY(state_.leases.Load(*state_.engine));
-  state_.cache.Trim();
+  state_.redis_model() ? TrimTable(state_) : state_.cache.Trim();
   if (resumed_at_ && *resumed_at_ < state_.meta.revision) {
     state_.hub.OnLoad(*resumed_at_, state_.meta.revision);
   } else if (!events_.empty()) {

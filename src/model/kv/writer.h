@@ -33,6 +33,7 @@ class Writer {
   Result<ClientView> OpenClientView() {
     return ClientView::Open(state_, &pending_, state_.meta.revision);
   }
+  bool write_back() const { return write_back_; }
   /// Changes of keys so far.
   std::uint64_t changed() const { return changed_; }
   /// What the command under way reads: the last revision, or its own once it has changed something.
@@ -52,13 +53,22 @@ class Writer {
   void AbsorbReplaced() { absorbs_ = true; }
   /// The command under way creates a revision even if it changes no key.
   void ForceRevision();
-  /// For LastChange in the Redis model: the command under way deletes `key`, which may be absent.
-  void NoteDeletion(std::string_view key);
+  /// The command under way deletes a key that is absent. It may have come and gone at the leader.
+  void DeleteAbsent(std::string_view key);
   /// The events of the command under way become one record. It does not Pause.
   void PutEventsTogether() { events_together_ = true; }
   /// `old`: the key's newest version. At most one change of a key per command.
   void Put(std::string_view key, std::string_view value, const Head& old, std::int64_t lease);
   void Delete(std::string_view key, const Head& old);
+  /// The same in the Redis model, without a lookup. Delete also takes an absent record, and may
+  /// remove one that has no draft.
+  void Put(ResidentRecord& record, std::string_view value, const Head& old);
+  void Delete(ResidentRecord& record, const Head& old);
+  void Put(ResidentRecord& record, std::string_view value) { Put(record, value, record.head()); }
+  void Delete(ResidentRecord& record) { Delete(record, record.head()); }
+  /// Deletes all records outside `kept`, as the first change of a batch that writes back. It ends
+  /// the batch, and the command may read nothing afterwards.
+  Status Clear(const KeyRanges& kept);
   void GrantLease(std::int64_t id, std::int64_t ttl_seconds, LogIndex index);
   void RevokeLease(std::int64_t id);
   /// Removes all attachments of a lease in constant time. It ends the batch, and the command may
@@ -94,12 +104,15 @@ class Writer {
  private:
   /// Goes on at `revision` or above, with nothing before it readable.
   void RestartHistory(Revision revision);
+  /// Counts a put, and returns its version.
+  Head BeginPut(std::string_view key, std::string_view value, const Head& old, std::int64_t lease);
+  /// For LastChange in the Redis model.
+  void NoteDeletion(std::string_view key);
+  /// Counts a change and adds its event.
   void Record(std::string_view key, const Head& old, const Head& head, std::string_view value);
-  void StoreVersion(std::string_view key, const Head& old, const Head& head,
-                    std::string_view value);
-  void StoreDirty(std::string_view key, const Head& old, const Head& head, std::string_view value);
-  /// Whether the dirty version of that revision must stay readable when it is replaced.
-  bool IsPinned(Revision revision) const;
+  void StoreVersion(std::string_view key, const Head& head, std::string_view value);
+  void StoreResident(ResidentRecord& record, const Head& old, const Head& head,
+                     std::string_view value);
 
   StoreState& state_;
   Pending pending_;
@@ -107,6 +120,7 @@ class Writer {
   VersionWriter versions_;
   const bool write_back_;
   bool absorbs_ = false;
+  bool cleared_ = false;
   bool ends_reads_ = false;  // what open readers have pinned has changed
   bool forced_revision_ = false;
   bool client_here_ = false;

@@ -10,6 +10,7 @@
 #include "base/feature.h"
 #include "keyspace/redis_database.h"
 #include "keyspace/traits.h"
+#include "model/kv/redis_model.h"
 #include "node/control/apply.h"
 #include "node/control/codec.h"
 #include "node/ordered/log_replay.h"
@@ -228,6 +229,9 @@ void RaftGroups::Configure(ShardId shard) {
   if (HasFeature(map->active_version, Feature::kQuiescence)) replica.SetQuiesceAfter(quiesce_after);
   const placement::Keyspace* const keyspace = map->KeyspaceOf(shard);
   if (keyspace == nullptr) return;
+  if (group.kv() != nullptr && HasFeature(map->active_version, Feature::kRedisResidentRecords)) {
+    kv::UseResidentFormat(group.kv()->store());
+  }
   ApplySettings(group, keyspace->promise, *control_state_.policy());
   if (shard != kMainShard &&
       std::ranges::any_of(keyspace->shards.Find(shard)->replicas, IsMoving)) {

@@ -9,6 +9,7 @@
 #include "model/kv/held_history.h"
 #include "model/kv/prefetch.h"
 #include "model/kv/redis_model.h"
+#include "model/kv/table_upkeep.h"
 #include "storage/nonblocking_read.h"
 #include "storage/write_stall.h"
 
@@ -23,14 +24,19 @@ constexpr std::uint64_t kReclaimRecords = 50'000;
 constexpr std::uint64_t kReclaimBytesMin = 256U << 10;
 constexpr std::uint64_t kPurgedRecordBytes = 128;
 constexpr Duration kReclaimInterval = 10s;
-// The Redis model purges a record for nearly each write, and the engine's own compactions keep pace
-// with that. A forced compaction of the whole store is then needed only rarely.
+// The Redis model replaces a record for nearly each write, and the engine's own compactions keep
+// pace with that. A forced compaction of the whole store is then needed only rarely.
 constexpr Duration kReclaimIntervalUnderWrites = 120s;
-// A record that changes many times in this interval is written once.
-constexpr Duration kCheckpointInterval = 5s;
+// Checkpoints that neither memory nor the log asks for only shorten a restart.
+constexpr Duration kCheckpointAfterIdle = 4s;
+constexpr Duration kCheckpointAgeMax = 300s;
+constexpr Duration kIdleLook = 1s;
+constexpr Duration kTableLook = 500ms;
+constexpr Knob kTableStepRecords("kv_table_step", 512, 8);
 constexpr Knob kCheckpointStepRecords("kv_checkpoint_step", 512);
 // A request takes several event-loop iterations, and must not wait for a step in each.
 constexpr Duration kCheckpointPause = 1ms;
+constexpr Duration kEngineLook = 10ms;
 constexpr Duration kSwitchTimeout = 5s;
 constexpr Duration kSwitchLook = 1s;
 }  // namespace
@@ -55,6 +61,8 @@ runtime::Task<Result<std::unique_ptr<KvGroup>>> KvGroup::Open(
   co_return std::move(kv);
 }
 
+KvGroup::~KvGroup() { kv::ReleaseEngine(store_); }
+
 void KvGroup::Start() {
   group_->replica().SetPrefetch(
       [this](std::string_view command) { kv::PrefetchCommand(store_, command); });
@@ -65,6 +73,7 @@ void KvGroup::Start() {
                                 .subject = fmt::format("key-value shard {}", shard_.value)},
                                [this] { return PurgeStep(); }));
   scope_.Spawn(CheckpointLoop());
+  scope_.Spawn(TableLoop());
 }
 
 void KvGroup::UseRedisModel() {
@@ -88,23 +97,63 @@ runtime::Task<Result<runtime::JobStep>> KvGroup::SwitchStep() {
   co_return JobStep::Finished();
 }
 
+runtime::Task<void> KvGroup::AwaitCheckpointDue() {
+  const Instant latest = world_.Now() + kCheckpointAgeMax;
+  Instant idle_at = world_.Now() + kCheckpointAfterIdle;
+  while (!kv::IsCheckpointDue(store_) && world_.Now() < std::min(idle_at, latest)) {
+    const LogIndex before = store_.applied();
+    const bool notified = co_await kv::CheckpointDueOf(store_).WaitUntil(world_.Now() + kIdleLook);
+    if (notified) co_return;
+    if (store_.applied() != before) idle_at = world_.Now() + kCheckpointAfterIdle;
+  }
+  if (!kv::IsCheckpointDue(store_)) store_.RequestCheckpoint();
+}
+
 // It is no job: the log cannot be cut without it, so it must not wait for an idle reactor.
 runtime::Task<void> KvGroup::CheckpointLoop() {
   RaftReplica& replica = group_->replica();
   Counter& written = world_.metrics().counter(Metric::kRedisCheckpointRecords);
+  LogIndex announced;
   for (std::uint64_t counted = 0;;) {
-    while (store_.checkpointed() == store_.applied()) co_await replica.applied_changed().Wait();
-    co_await runtime::Sleep(world_.executor(), kCheckpointInterval);
-    for (bool more = true; more && storage::StallOf(world_) != storage::WriteStall::kStop &&
-                           !storage::WritesMayBlock(world_);) {
-      const Result<bool> step = kv::CheckpointSome(store_, kCheckpointStepRecords.value());
-      if (!step) co_return replica.OnDamage(step.error());
-      more = *step;
-      if (more) co_await runtime::Sleep(world_.executor(), kCheckpointPause);
-    }
     const std::uint64_t total = kv::CheckpointStatsOf(store_).written_records;
     written.Add(total - std::exchange(counted, total));
-    replica.applied_changed().NotifyAll();  // purging and log compaction wait for the checkpoint
+    if (!kv::IsCheckpointDue(store_)) {
+      if (store_.checkpointed() == store_.applied()) {
+        co_await replica.applied_changed().Wait();
+      } else {
+        co_await AwaitCheckpointDue();
+      }
+      continue;
+    }
+    const bool stalled =
+        storage::StallOf(world_) == storage::WriteStall::kStop || storage::WritesMayBlock(world_);
+    if (!stalled) {
+      const Result<bool> more = kv::CheckpointSome(store_, kCheckpointStepRecords.value());
+      if (!more) co_return replica.OnDamage(more.error());
+    }
+    // Purging and log compaction wait for the checkpoint, which an Apply may also have ended.
+    if (std::exchange(announced, store_.checkpointed()) != store_.checkpointed() ||
+        !kv::IsCheckpointDue(store_)) {
+      replica.applied_changed().NotifyAll();
+    }
+    co_await runtime::Sleep(world_.executor(),
+                            stalled || store_.waiting() ? kEngineLook : kCheckpointPause);
+  }
+}
+
+// It is no job either: it keeps the memory bound, and a busy store gains most from being loaded.
+runtime::Task<void> KvGroup::TableLoop() {
+  for (;;) {
+    const Result<kv::TableWork> work = co_await storage::ReadWithoutBlocking(
+        [this] { return kv::TendTable(store_, kTableStepRecords.value()); });
+    if (!work) co_return group_->replica().OnDamage(work.error());
+    if (*work == kv::TableWork::kMore) {
+      co_await runtime::Sleep(world_.executor(), kCheckpointPause);
+    } else if (*work == kv::TableWork::kLater) {
+      co_await kv::TableWorkOf(store_).WaitUntil(world_.Now() + kTableLook);
+    } else {
+      co_await kv::TableWorkOf(store_).Wait();
+    }
   }
 }
 

@@ -22,6 +22,8 @@ class KvGroup final : public KvKeyspace, public ModelGroup {
   static runtime::Task<Result<std::unique_ptr<KvGroup>>> Open(
       const GroupHost* host, ShardId shard, std::unique_ptr<storage::EngineHome> home,
       storage::WalShard recovered, GroupStart start, std::uint64_t cluster_id, Machines machines);
+  ~KvGroup() override;
+
   // ModelGroup
   void Start() override;
   void Stop() override;
@@ -53,8 +55,11 @@ class KvGroup final : public KvKeyspace, public ModelGroup {
   KvGroup(const GroupHost& host, std::uint64_t cluster_id, Machines machines);
   runtime::Task<Result<runtime::JobStep>> PurgeStep();
   runtime::Task<Result<runtime::JobStep>> SwitchStep();
-  /// Writes a checkpoint some seconds after each change that is only in memory.
+  /// Writes a checkpoint when the store needs one, or has changes in memory and is idle.
   runtime::Task<void> CheckpointLoop();
+  runtime::Task<void> AwaitCheckpointDue();
+  /// Runs kv::TendTable.
+  runtime::Task<void> TableLoop();
   /// When the engine should give back the space of what was purged; max: there is too little.
   Instant ReclaimDue() const;
 

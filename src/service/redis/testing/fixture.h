@@ -178,6 +178,7 @@ class OrderedTest : public testing::Test {
         MinVersionOf(model == KeyModel::kPacked ? Feature::kRedisPacking : Feature::kRedisModel));
     node.Apply(kv::EncodeSwitchToRedisModel());
     ASSERT_TRUE(kv::HasRedisModel(node.store()));
+    if (model == KeyModel::kPacked) kv::UseResidentFormat(node.store());
     conversion_period = model == KeyModel::kConverting ? period : 0;
     if (conversion_period != 0) RestartConversion();
   }
