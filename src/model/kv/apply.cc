@@ -11,6 +11,7 @@
 #include "model/kv/command_options.h"
 #include "model/kv/erasing_import.h"
 #include "model/kv/range.h"
+#include "model/kv/undo_list.h"
 
 namespace coterie::kv {
 namespace {
@@ -75,6 +76,8 @@ Error AnswerDropped(const Answer::Response& response, Revision revision) {
 Result<std::unique_ptr<model::StateMachine::Answer>> Applier::Run(
     const model::StateMachine::Command& command) {
   COT_ASSERT(!paused_);
+  UndoLists* const undo = writer_.state().undo;
+  if (undo != nullptr && !undo->IsNext(command)) undo->Detach();
   writer_.BeginCommand(/*client_here=*/false);
   COT_TRY(AdvanceStaged(command));
   paused_ = paused_ || DelaysClear(command.payload);

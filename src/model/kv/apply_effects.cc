@@ -4,6 +4,7 @@
 
 #include "model/kv/apply.h"
 #include "model/kv/mutants.h"
+#include "model/kv/undo_list.h"
 
 namespace coterie::kv {
 namespace {
@@ -63,6 +64,11 @@ Result<Applier::Response> Applier::Apply(const Effects& effects) {
                        COT_KV_MUTANT(kIgnorePredecessor);
   if (!state.redis_model() || !follows || effects.after_revision != state.meta.revision) {
     return TxnOutcome(/*succeeded=*/false);
+  }
+  if (state.undo != nullptr) {  // Run has detached it unless these are its next effects
+    state.undo->CommitNext(writer_);
+    state.redis.last_effects = effects.id;
+    return TxnOutcome(/*succeeded=*/true);
   }
   std::vector<LocatedItem> items;
   items.reserve(std::min(kUsualItemsMax, effects.items.size() / kUsualItemBytesMin));

@@ -19,9 +19,11 @@ enum class Mutant {
   kKeepOldVersion,   ///< a record without a version is written behind the version that it replaces
   kKeepUnversioned,  ///< purging leaves a replaced record that has no version
   kOverwritePinned,  ///< a checkpoint overwrites what a reader has pinned
-  kOverwriteUnpurged,  ///< a checkpoint writes no versions although some are still to be purged
-  kClearPinned,        ///< clearing takes the records away from pinned readers
-  kForgetCleared,      ///< LastChange does not report the deletions of a clear
+  kOverwriteUnpurged,    ///< a checkpoint writes no versions although some are still to be purged
+  kClearPinned,          ///< clearing takes the records away from pinned readers
+  kForgetCleared,        ///< LastChange does not report the deletions of a clear
+  kKeepLostWrites,       ///< the writes of batches in flight stay when another entry comes first
+  kKeepAbandonedWrites,  ///< so do those of a batch that is given up before its proposal
 };
 inline Mutant active_mutant = Mutant::kNone;
 }  // namespace coterie::kv

@@ -115,10 +115,6 @@ bool HasResidentFormat(const Store& store) { return RangeReader::StateOf(store).
 bool KeepsHistory(const Store& store) { return RangeReader::StateOf(store).keeps_history(); }
 std::uint64_t AppliedPuts(const Store& store) { return RangeReader::StateOf(store).applied_puts; }
 
-std::uint64_t LastEffects(const Store& store) {
-  return RangeReader::StateOf(store).redis.last_effects;
-}
-
 const RecordTotals* TotalsOf(const Store& store) {
   const RedisMeta& redis = RangeReader::StateOf(store).redis;
   return redis.counted ? &redis.totals : nullptr;

@@ -87,8 +87,6 @@ struct Effects {
 std::string EncodeEffects(const Effects& effects);
 /// nullopt: the command is another. Views are into `command`.
 std::optional<Effects> DecodeEffects(std::string_view command);
-/// The id of the effects that were applied last; 0: none.
-std::uint64_t LastEffects(const Store& store);
 
 /// Begins a checkpoint unless one is in progress, and writes about `records_max` of its records.
 /// True: it is not complete yet. Errors: as StateMachine::Checkpoint.

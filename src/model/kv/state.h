@@ -27,6 +27,8 @@
 
 namespace coterie::kv {
 
+class UndoLists;
+
 /// How far a txn has come.
 struct TxnProgress {
   TxnPath path;                        ///< decided before its first write
@@ -112,6 +114,7 @@ struct StoreState {
   std::list<ClearedRecords> cleared;     ///< the oldest first
   std::vector<std::shared_ptr<ResidentTable>> retired;  ///< to be freed in steps
   Revision cleared_at = 0;       ///< the last clear since the store was loaded
+  UndoLists* undo = nullptr;     ///< of the leader, while it has drafts in `table`
   bool resident_format = false;  ///< see UseResidentFormat
   StoredForms forms;
   LogIndex checkpoint_requested;

@@ -9,6 +9,7 @@
 #include "model/kv/range.h"
 #include "model/kv/state.h"
 #include "model/kv/txn.h"
+#include "model/kv/undo_list.h"
 
 namespace coterie::kv {
 
@@ -54,6 +55,7 @@ Store::Store(runtime::Executor& executor, StoreOptions options)
 Store::~Store() = default;
 
 Status Store::Load(storage::Engine& engine) {
+  if (state_->undo != nullptr) state_->undo->Detach();
   const Revision before = state_->engine != nullptr ? state_->meta.revision : 0;
   state_->engine = &engine;
   state_->meta = layout::Meta();

@@ -6,6 +6,7 @@
 
 #include "model/kv/range_reader.h"
 #include "model/kv/state.h"
+#include "model/kv/undo_list.h"
 
 namespace coterie::kv {
 namespace {
@@ -61,6 +62,7 @@ void RetireTable(StoreState& state, std::shared_ptr<ResidentTable> table) {
 }  // namespace
 
 StoreState::~StoreState() {
+  if (undo != nullptr) undo->Detach();
   // An ingestion may hold any of them for longer, on another thread.
   if (table != nullptr) table->Detach();
   for (const ClearedRecords& old : cleared) old.table->Detach();

@@ -1,16 +1,17 @@
-// How the leader of a keyspace with the Redis model runs its queue. It logs the writes of each
-// batch without guards, and starts the next batch on top of them without waiting for the commit.
-// The store applies a batch only directly after the state that it was computed on, so a batch that
-// succeeds proves that all before it did.
+// How the leader of a keyspace with the Redis model runs its queue. Each batch runs in place, on
+// top of those that have not committed yet, and its writes are logged without guards. The store
+// applies a batch only directly after the state that it was computed on, so a batch that succeeds
+// proves that all before it did.
 #include <algorithm>
 #include <deque>
-#include <list>
+#include <iterator>
+#include <tuple>
 #include <utility>
 
-#include "base/knob.h"
+#include "model/kv/point_reads.h"
 #include "model/kv/redis_model.h"
+#include "model/kv/undo_list.h"
 #include "model/redis/commands/mutants.h"
-#include "model/redis/commands/uncommitted_records.h"
 #include "model/redis/types/gather.h"
 #include "service/redis/forwarded_jobs.h"
 #include "service/redis/raft.h"
@@ -26,8 +27,20 @@ constexpr std::size_t kBatchesInFlightMax = 4;
 // Each batch costs a write to every replica's disk. So a second one starts only when it is half
 // full, or when the first one is slow.
 constexpr Duration kOverlapAfter = 2ms;
-// A batch that erases more with ranges runs as a guarded transaction, which names only the ranges.
-constexpr Knob kExpandedRecordsMax{"redis.expanded_records", 1'000};
+
+/// Starts the disk reads for the first key of each command. They then run in parallel, and the
+/// batch does not start again for each of them.
+void PrefetchFirstKeys(const kv::Store& store, const Job& job, storage::ReadAttempts& attempts) {
+  const auto prefetch = [&](const Command& command, const auto& words) {
+    if (command.first <= 0 || command.first >= std::ssize(words) || !attempts.may_fetch()) return;
+    const std::string record = StringRecord(words[static_cast<std::size_t>(command.first)]);
+    std::ignore = attempts.Run([&] { return kv::ReadRecord(store, record); });
+  };
+  for (std::size_t i = job.first_command; job.pipeline && i < job.pipeline->size(); ++i) {
+    prefetch(job.pipeline->command(i), job.pipeline->words(i));
+  }
+  if (job.commands.size() == 1) prefetch(*job.commands.front().command, job.commands.front().words);
+}
 
 }  // namespace
 
@@ -35,17 +48,19 @@ struct RaftJobs::Batch {
   Group group;
   std::vector<std::string> replies;
   std::vector<WorkingMemory> reply_memory;
-  kv::Effects effects;
   kv::Revision revision = 0;  ///< the store's, after it
-  std::optional<StoreRecords> stored;
-  std::list<UncommittedRecords> uncommitted;  ///< valid only while the commands run
   std::optional<Objects> objects;
-  bool on_committed = false;  ///< it has read nothing uncommitted
+  std::string command;       ///< until it is proposed; "": it needs no log entry
+  std::uint64_t client = 0;  ///< that has sent all of its jobs; 0: several have
   Waits waits;
   std::optional<Result<bool>> outcome;  ///< whether it was applied
 };
 
 struct RaftJobs::InFlight {
+  /// A batch that did not see those in flight would overtake the jobs that must run again.
+  bool may_grow() const { return batches.empty() || undo.attached(); }
+
+  kv::UndoLists undo;
   std::deque<std::unique_ptr<Batch>> batches;
   Instant last_began{};
   /// Jobs that have not happened, and now run with guards. No batch starts once there are any.
@@ -67,7 +82,7 @@ Task<RaftJobs::Group> RaftJobs::RunEffects(Queue* queue) {
       continue;
     }
     const bool starts = !queue->waiting.empty() && flight.returned.empty() && LogsEffects() &&
-                        flight.batches.size() < kBatchesInFlightMax;
+                        flight.batches.size() < kBatchesInFlightMax && flight.may_grow();
     if (!starts && flight.batches.empty()) co_return std::move(flight.returned);
     const Instant overlap_at = flight.last_began + kOverlapAfter;
     if (!starts) {
@@ -118,65 +133,53 @@ void RaftJobs::FinishBatch(Batch& batch) {
     if (waiting.job.pipeline_bytes) *waiting.job.pipeline_bytes += batch.replies[i].size();
     waiting.reply.Set(std::move(batch.replies[i]));
   }
+  batch.group.clear();
 }
 
-// Commands must never see a mixture of uncommitted batches and another write that has beaten them.
-bool RaftJobs::LayOverInFlight(const kv::Store& store, const InFlight& flight, Batch& batch) {
-  const auto& earlier = flight.batches;
-  if (std::ranges::any_of(earlier, [](const auto& one) {
-        return one->outcome && !one->outcome->value_or(false);
-      })) {
-    return false;
-  }
-  auto next = std::ranges::find(earlier, kv::LastEffects(store),
-                                [](const auto& one) { return one->effects.id; });
-  next = next == earlier.end() ? earlier.begin() : std::next(next);
-  batch.uncommitted.clear();
-  const Records* records = &batch.stored.emplace(store);
-  batch.on_committed = next == earlier.end();
-  if (!batch.on_committed && (*next)->effects.after_revision != store.revision()) return false;
-  for (; next != earlier.end() && !COT_ORDERED_MUTANT(kIgnoreInFlight); ++next) {
-    records = &batch.uncommitted.emplace_back(*records, (*next)->objects->kv(), (*next)->revision);
-  }
-  batch.effects = {
-      .id = world_.random().Next() | 1,
-      .after_revision = batch.on_committed ? store.revision() : earlier.back()->revision,
-      .after_id = batch.on_committed ? 0 : earlier.back()->effects.id,
-      .items = {}};
-  Objects& objects = batch.objects.emplace(*records, surroundings());
+bool RaftJobs::OpenBatch(InFlight& flight, Batch& batch) {
+  if (!LogsEffects() || !flight.may_grow()) return false;
+  kv::Store& store = keyspace_()->store();
+  if (flight.batches.empty()) flight.undo.Attach(store);
+  Objects& objects = batch.objects.emplace(store, surroundings());
   Prepare(objects, store);
+  if (!flight.undo.Open(store, world_.random().Next() | 1, objects.leading_term)) return false;
   objects.fresh = true;  // the whole state is validated
   objects.kv().may_grow = true;
-  objects.kv().options.term = objects.leading_term;
+  objects.kv().WriteInPlace(flight.undo);
   return true;
 }
 
-Task<bool> RaftJobs::ComputeBatch(const InFlight* flight, Batch* batch) {
+Task<bool> RaftJobs::ComputeBatch(InFlight* flight, Batch* batch) {
   Jobs jobs;
   jobs.reserve(batch->group.size());
   for (const auto& waiting : batch->group) jobs.push_back(&waiting->job);
-  bool expanded = false;
-  const auto execute = [&] {
-    counts_.hidden = !batch->on_committed;
-    batch->replies = ExecuteSome(*batch->objects, jobs, jobs.size());
-    counts_.hidden = false;
-    expanded = batch->objects->kv().ExpandErasedRanges(kExpandedRecordsMax.value());
-  };
+  Happened happened;
   for (storage::ReadAttempts attempts;;) {
-    batch->objects.reset();
-    if (!LogsEffects() || !LayOverInFlight(keyspace_()->store(), *flight, *batch)) co_return false;
-    attempts.Run(execute);
+    if (!OpenBatch(*flight, *batch)) co_return false;
+    happened.replies =
+        attempts.Run([&] { return ExecuteSome(*batch->objects, jobs, jobs.size()); });
     if (!attempts.missed()) break;
+    flight->undo.Abandon();
+    const kv::Store& store = keyspace_()->store();
+    for (const Job* const job : std::span(jobs).subspan(happened.replies.size() - 1)) {
+      PrefetchFirstKeys(store, *job, attempts);
+    }
     co_await attempts.Fetch();
   }
   Objects& objects = *batch->objects;
-  if (!expanded || objects.kv().error() || !objects.kv().Fits() || !objects.overdue.empty() ||
-      objects.uncounted) {
+  if (objects.kv().error() || !objects.kv().Fits() || !objects.overdue.empty() ||
+      objects.uncounted || !ReserveReplies(jobs, happened, batch->reply_memory)) {
+    flight->undo.Abandon();
     co_return false;
   }
-  Happened happened{.replies = std::move(batch->replies)};
-  if (!ReserveReplies(jobs, happened, batch->reply_memory)) co_return false;
   batch->replies = std::move(happened.replies);
+  batch->revision = flight->undo.revision();
+  // A batch without writes that has read uncommitted ones is logged too: that validates it.
+  if (objects.kv().changed() || !flight->batches.empty()) {
+    batch->command = flight->undo.Close(EncodeReceipt(jobs, batch->replies));
+  } else {
+    flight->undo.Abandon();
+  }
   co_return true;
 }
 
@@ -193,25 +196,28 @@ Task<void> RaftJobs::StartBatch(Queue* queue, InFlight* flight) {
   const auto rest = batch->group.begin() + std::ssize(batch->replies);
   queue->waiting.insert(queue->waiting.begin(), rest, batch->group.end());
   batch->group.erase(rest, batch->group.end());
-  KvTransaction& kv = batch->objects->kv();
-  batch->revision = batch->effects.after_revision + (kv.changed() ? 1 : 0);
-  if (!kv.changed() && flight->batches.empty()) {
+  // A connection that has filled the batch lets the others go first.
+  if (const auto& own = batch->group.front()->job.pipeline_bytes) {
+    const auto is_other = [&own](const auto& one) { return one->job.pipeline_bytes != own; };
+    std::ranges::rotate(queue->waiting, std::ranges::find_if(queue->waiting, is_other));
+  }
+  if (batch->command.empty()) {
     co_await ConfirmUnchanged(flight, batch.get());
     co_return;
   }
-  // A batch without writes that has read uncommitted ones is logged too: that validates it.
-  Jobs jobs;
-  jobs.reserve(batch->group.size());
   Instant deadline{};
+  batch->client = batch->group.front()->job.client;
   for (const auto& waiting : batch->group) {
-    jobs.push_back(&waiting->job);
     deadline = std::max(deadline, waiting->job.deadline);
+    if (waiting->job.client != batch->client) batch->client = 0;
   }
-  const std::string receipt = EncodeReceipt(jobs, batch->replies);
-  std::string command = kv.EncodeEffects(batch->effects, receipt);
+  if (COT_ORDERED_MUTANT(kReplyBeforeCommit) ||
+      (COT_ORDERED_MUTANT(kReplyToUncommittedRead) && !batch->objects->kv().changed())) {
+    FinishBatch(*batch);
+  }
   flight->last_began = world_.Now();
   Batch* const started = flight->batches.emplace_back(std::move(batch)).get();
-  flight->scope.Spawn(ProposeBatch(started, std::move(command), deadline));
+  flight->scope.Spawn(ProposeBatch(flight, started, deadline));
 }
 
 Task<void> RaftJobs::ConfirmUnchanged(InFlight* flight, Batch* batch) {
@@ -228,21 +234,21 @@ Task<void> RaftJobs::ConfirmUnchanged(InFlight* flight, Batch* batch) {
   }
 }
 
-Task<void> RaftJobs::ProposeBatch(Batch* batch, std::string command, Instant deadline) {
+Task<void> RaftJobs::ProposeBatch(InFlight* flight, Batch* batch, Instant deadline) {
   if (node::KvKeyspace* const keyspace = keyspace_()) {
-    auto proposal = keyspace->replica().Propose(std::move(command), deadline);
+    auto proposal = keyspace->replica().Propose(std::move(batch->command), deadline);
     proposal.WorkFor(&batch->waits);
     auto answer = co_await std::move(proposal);
     batch->outcome = answer ? Succeeded(**answer) : std::unexpected(std::move(answer.error()));
   } else {
     batch->outcome = Result<bool>(false);
   }
-  // Tracking asks for the writer as soon as it sees the change, which is before FinishBatch.
-  const std::uint64_t client = batch->group.front()->job.client;
-  const auto of_client = [client](const auto& waiting) { return waiting->job.client == client; };
-  if (batch->outcome->value_or(false) && batch->objects->kv().changed() &&
-      std::ranges::all_of(batch->group, of_client)) {
-    NoteWriter(batch->revision, client);
+  if (!batch->outcome->value_or(false)) {
+    // If the entry commits after all, the store applies it from the log, as a follower does.
+    flight->undo.Detach();
+  } else if (batch->objects->kv().changed()) {
+    // Tracking asks for the writer as soon as it sees the change, which is before FinishBatch.
+    NoteWriter(batch->revision, batch->client);
   }
   queue_changed_.NotifyAll();
 }

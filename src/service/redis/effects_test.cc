@@ -217,6 +217,25 @@ TEST_F(BatchesInFlight, AreTheirCommandsOneAfterAnother) {
   for (std::uint64_t seed = 1; seed <= 6; ++seed) ASSERT_EQ(RunDrawn(seed, 120), "");
 }
 
+TEST_F(BatchesInFlight, AreTheirCommandsOneAfterAnotherWhenPacked) {
+  UseModel(KeyModel::kPacked);
+  for (std::uint64_t seed = 7; seed <= 12; ++seed) ASSERT_EQ(RunDrawn(seed, 120), "");
+}
+
+TEST_F(BatchesInFlight, AFailedJobLeavesNothingAndItsNeighborsRunOnce) {
+  EXPECT_EQ(Do("SET k before"), "OK");
+  node.hold_proposals = true;
+  const Client& first = Send({"INCR", "n"});
+  const auto neighbor = Connect();
+  Begin(*neighbor, {"INCR", "n"});
+  const Client& failed = Send({"MSET", "k", "after", std::string(3U << 20U, 'k'), "v"});
+  Commit();
+  EXPECT_EQ(first.reply, ":1\r\n");
+  EXPECT_EQ(neighbor->reply, ":2\r\n");
+  EXPECT_TRUE(failed.reply.value_or("").starts_with('-'));
+  EXPECT_EQ(Do("MGET k n"), R"(["before" "2"])");
+}
+
 TEST_F(BatchesInFlight, MutantIgnoreInFlightDies) {
   ordered::active_mutant = ordered::Mutant::kIgnoreInFlight;
   node.hold_proposals = true;

@@ -83,6 +83,8 @@ Status EraseSomeGarbage(KvTransaction& kv, const std::string& garbage, Collected
       kv.Erase(KeyRange{range.begin, names.back() + '\0'});
     }
     if (collected.full()) return Ok();
+    // A batch in flight may have deleted the key again, with elements that are not committed yet.
+    if (kv.in_place() && !kv.ScanNames(range, 1).empty()) return Ok();
   }
   kv.Erase(garbage);
   collected.Add(garbage, "");

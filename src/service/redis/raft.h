@@ -353,12 +353,12 @@ class RaftJobs {
   runtime::Task<Group> RunEffects(Queue* queue);
   runtime::Task<void> StartBatch(Queue* queue, InFlight* flight);
   /// Runs as many jobs of the batch as may go together. False: they need guards.
-  runtime::Task<bool> ComputeBatch(const InFlight* flight, Batch* batch);
-  /// Gives the batch its view. False: a batch in flight has lost.
-  bool LayOverInFlight(const kv::Store& store, const InFlight& flight, Batch& batch);
+  runtime::Task<bool> ComputeBatch(InFlight* flight, Batch* batch);
+  /// Gives the batch its view and its undo list. False: it cannot run in place now.
+  bool OpenBatch(InFlight& flight, Batch& batch);
   /// Replies to a batch without writes once a read barrier has proven its state current.
   runtime::Task<void> ConfirmUnchanged(InFlight* flight, Batch* batch);
-  runtime::Task<void> ProposeBatch(Batch* batch, std::string command, Instant deadline);
+  runtime::Task<void> ProposeBatch(InFlight* flight, Batch* batch, Instant deadline);
   /// Takes out the first batches whose outcome is known. False: there are none.
   bool SettleBatches(InFlight& flight);
   void FinishBatch(Batch& batch);

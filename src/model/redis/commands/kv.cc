@@ -195,16 +195,19 @@ std::optional<KvTransaction::Found> KvTransaction::FoundIn(const Buffered& buffe
 }
 
 std::optional<KvTransaction::Found> KvTransaction::Peek(std::string_view record) {
+  if (in_place()) return GetInPlace(record);
   return FoundIn(Load(record));
 }
 
 std::optional<KvTransaction::Found> KvTransaction::Get(std::string_view record) {
+  if (in_place()) return GetInPlace(record);
   Buffered& buffered = Load(record);
   Guard(buffered, buffered.revision);
   return FoundIn(buffered);
 }
 
 std::int64_t KvTransaction::Revision(std::string_view record) {
+  if (in_place()) return RevisionInPlace(record);
   Buffered& buffered = Load(record);
   Guard(buffered, buffered.revision);
   if (COT_ORDERED_MUTANT(kWatchTheStore)) return buffered.revision;
@@ -213,6 +216,7 @@ std::int64_t KvTransaction::Revision(std::string_view record) {
 }
 
 std::int64_t KvTransaction::LastChange(std::string_view record) {
+  if (const std::int64_t change = in_place() ? UncommittedChange(record) : 0) return change;
   const auto found = buffer_.find(record);
   if (found != buffer_.end() && found->second.written) return kWrittenHere;
   const auto revision = records_.LastChange(record);
@@ -245,7 +249,7 @@ void KvTransaction::Write(std::string_view record, Buffered& buffered,
     bytes_ -= buffered.value ? buffered.value->size() : 0;
   } else {
     ++writes_;
-    bytes_ += record.size() + 16;
+    bytes_ += record.size() + kWriteOverheadBytes;
   }
   bytes_ += value ? value->size() : 0;
   buffered.written = true;
@@ -253,10 +257,12 @@ void KvTransaction::Write(std::string_view record, Buffered& buffered,
 }
 
 void KvTransaction::Put(std::string_view record, std::string value) {
+  if (in_place()) return PutInPlace(record, std::move(value), /*absent=*/false);
   Write(record, At(record), std::move(value));
 }
 
 void KvTransaction::PutNew(std::string_view record, std::string value) {
+  if (in_place()) return PutInPlace(record, std::move(value), IsOfRedisModel(record));
   if (!records_.redis_model() || !IsOfRedisModel(record)) {
     return Write(record, may_be_mini ? Load(record) : At(record), std::move(value));
   }
@@ -266,12 +272,17 @@ void KvTransaction::PutNew(std::string_view record, std::string value) {
   Write(record, buffered, std::move(value));
 }
 
+bool KvTransaction::CheckSplice(const std::optional<Found>& found, std::size_t offset,
+                                std::size_t erased) {
+  if (found && offset <= found->value.size() && erased <= found->value.size() - offset) return true;
+  Note(Fail(ErrorCode::kCorruptState, "a packed record is shorter than its key says"));
+  return false;
+}
+
 void KvTransaction::Splice(std::string_view record, std::size_t offset, std::size_t erased,
                            std::string_view inserted) {
-  const auto found = Peek(record);
-  if (!found || offset > found->value.size() || erased > found->value.size() - offset) {
-    return Note(Fail(ErrorCode::kCorruptState, "a packed record is shorter than its key says"));
-  }
+  if (in_place()) return SpliceInPlace(record, offset, erased, inserted);
+  if (!CheckSplice(Peek(record), offset, erased)) return;
   Buffered& buffered = At(record);
   if (buffered.written) bytes_ -= buffered.value->size();
   buffered.value->replace(offset, erased, inserted);
@@ -280,6 +291,7 @@ void KvTransaction::Splice(std::string_view record, std::size_t offset, std::siz
 
 // What came and went within the transaction stays as a deletion of nothing: who watches it is told.
 void KvTransaction::Erase(std::string_view record) {
+  if (in_place()) return EraseInPlace(record);
   Buffered& buffered = At(record);
   const bool absent = buffered.known && buffered.revision == 0;
   if (!absent || buffered.written) Write(record, buffered, std::nullopt);
@@ -291,13 +303,15 @@ void KvTransaction::Erase(const KeyRange& range) {
 }
 
 void KvTransaction::DropWrites(const KeyRange& range) {
+  if (in_place()) return DropWritesInPlace(range);
   for (auto at = buffer_.lower_bound(range.begin);
        at != buffer_.end() && Contains(range, at->first); ++at) {
     Buffered& buffered = at->second;
     if (buffered.written) {
       for (auto& known : unwritten_from_) known.clear();
       --writes_;
-      bytes_ -= at->first.size() + 16 + (buffered.value ? buffered.value->size() : 0);
+      bytes_ -=
+          at->first.size() + kWriteOverheadBytes + (buffered.value ? buffered.value->size() : 0);
     }
     buffered.written = false;
     buffered.value.reset();
@@ -305,6 +319,7 @@ void KvTransaction::DropWrites(const KeyRange& range) {
 }
 
 void KvTransaction::EraseStored(const KeyRange& range) {
+  if (in_place()) return EraseStoredInPlace(range);
   if (large()) {  // a staged transaction has no range deletions
     Note(records_.VisitRange(range.begin, range.end, 0, [&](std::string_view stored, auto, auto) {
       const std::string record(stored);
@@ -319,23 +334,6 @@ void KvTransaction::EraseStored(const KeyRange& range) {
     if (!at->second.written) at->second.value.reset();
   }
   erased_.Insert(range.begin, IsOpen(range) ? std::string() : range.end);
-}
-
-bool KvTransaction::ExpandErasedRanges(std::size_t records_max) {
-  std::size_t records = 0;
-  const auto erase = [&](std::string_view stored, std::string_view, kv::Revision) {
-    const std::string record(stored);
-    Buffered& buffered = At(record);
-    if (!buffered.written) Write(record, buffered, std::nullopt);
-    return ++records <= records_max;
-  };
-  for (const auto& erased : erased_.ranges()) {
-    const KeyRange range = ErasedRange(erased);
-    Note(records_.VisitRange(range.begin, range.end, 0, erase));
-    if (error_ || records > records_max) return false;
-  }
-  erased_ = {};
-  return true;
 }
 
 Status KvTransaction::Fits() const {
@@ -446,11 +444,11 @@ Status KvTransaction::VisitWrites(const VisitWrite& visit) const {
   return Ok();
 }
 
-std::string KvTransaction::EncodeItems(bool with_guards) const {
+std::string KvTransaction::EncodeItems() const {
   std::string items;
-  items.reserve(bytes_ + (with_guards ? 64 * guards_ : 0));
+  items.reserve(bytes_ + (64 * guards_));
   for (const auto& [record, buffered] : buffer_) {
-    if (!buffered.written && !(with_guards && buffered.guard)) continue;
+    if (!buffered.written && !buffered.guard) continue;
     kv::MiniItem item{.key = record,
                       .compared = buffered.guard,
                       .absent = buffered.known && buffered.revision == 0,
@@ -458,22 +456,14 @@ std::string KvTransaction::EncodeItems(bool with_guards) const {
                       .value = {}};
     if (buffered.written) item.fate = buffered.value ? kv::MiniItem::kPut : kv::MiniItem::kDeleted;
     if (buffered.written && buffered.value) item.value = *buffered.value;
-    if (!with_guards || COT_ORDERED_MUTANT(kGuardNothing)) item.compared.reset();
+    if (COT_ORDERED_MUTANT(kGuardNothing)) item.compared.reset();
     kv::AppendItem(items, item);
   }
   return items;
 }
 
-std::string KvTransaction::EncodeEffects(kv::Effects effects, std::string_view receipt) const {
-  const std::string items = EncodeItems(/*with_guards=*/false);
-  effects.items = items;
-  std::string command = kv::EncodeEffects(effects);
-  kv::AppendOptions(command, {.term = options.term, .receipt = receipt});
-  return command;
-}
-
 std::string KvTransaction::EncodeMini() const {
-  const std::string items = EncodeItems(/*with_guards=*/true);
+  const std::string items = EncodeItems();
   std::string command =
       kv::EncodeMinitransaction({.decided_at = revisions_recur ? 0 : records_.revision(),
                                  .then_only = !passed_.empty(),

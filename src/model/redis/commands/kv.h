@@ -18,6 +18,11 @@
 #include "model/redis/commands/layout.h"
 #include "model/redis/commands/records.h"
 
+namespace coterie::kv {
+class ResidentRecord;
+class UndoLists;
+}  // namespace coterie::kv
+
 namespace coterie::redis::ordered {
 
 /// What one transaction may be, so that it fits the log and does not hold up others.
@@ -68,6 +73,11 @@ class KvTransaction {
   /// blocked().
   const KvTransaction* lock_holder = nullptr;
 
+  /// Before its first read: it runs as the open batch of `undo`, without a buffer or guards. It
+  /// then sees the earlier batches too, while records() stay the committed ones. Requires:
+  /// may_grow.
+  void WriteInPlace(kv::UndoLists& undo) { undo_ = &undo; }
+  bool in_place() const { return undo_ != nullptr; }
   bool large() const { return on_work != nullptr; }
   /// For long loops that read and write nothing.
   void Tick() const {
@@ -133,14 +143,15 @@ class KvTransaction {
                                      From from = From::kFirst);
   std::size_t Count(const KeyRange& range);
   /// What this transaction has done to a range: records that it wrote or erased, and how many more
-  /// there are through it. nullopt: it has erased whole ranges.
+  /// there are through it. In place, that includes the earlier batches. nullopt: it has erased
+  /// whole ranges.
   struct Changes {
     std::int64_t records = 0, more = 0;
   };
   std::optional<Changes> ChangesIn(const KeyRange& range);
   /// From now on Scan and Count promise as well: the transaction will not commit if a record that
   /// they passed changes, goes, or comes to be among them.
-  void GuardScans(bool on) { guards_scans_ = on; }
+  void GuardScans(bool on) { guards_scans_ = on && !in_place(); }
   bool guards_scans() const { return guards_scans_; }
 
   /// Whether there is anything to commit.
@@ -185,11 +196,6 @@ class KvTransaction {
   /// The command for the log: kv::Answer holds a TxnResponse whose `succeeded` tells whether it
   /// happened. Errors (not applied): error(), kTooLarge.
   Result<std::string> Encode() const;
-  /// Replaces the erased ranges by deletions of their records. False: there are more than
-  /// `records_max`, and the transaction is to be dropped.
-  bool ExpandErasedRanges(std::size_t records_max);
-  /// The writes as `effects`, whose items are ignored. Requires: Fits, and no erased ranges.
-  std::string EncodeEffects(kv::Effects effects, std::string_view receipt) const;
   /// Encode for a large one. Stops early if an error() comes up.
   void Stage(kv::StagedTxnBuilder& builder) const;
   /// The same for whoever writes record by record: each once, with nullopt for one that goes.
@@ -199,7 +205,6 @@ class KvTransaction {
   Status VisitWrites(const VisitWrite& visit) const;
 
  private:
-  friend class UncommittedRecords;
   struct Buffered {
     bool known = false;         ///< `revision` is the store's
     std::int64_t revision = 0;  ///< in the store, 0: absent
@@ -209,9 +214,11 @@ class KvTransaction {
     std::optional<std::string> value;   ///< as this transaction sees it
   };
   using Buffer = std::map<std::string, Buffered, std::less<>>;
+  template <class Map>
   class Written;
   /// Charged beside a record and its value.
   static constexpr std::size_t kRecordOverheadBytes = 64;
+  static constexpr std::size_t kWriteOverheadBytes = 16;  ///< in a command
   static bool IsOpen(const KeyRange& range) {
     return range.end.size() == 1 && range.end.front() == '\0';
   }
@@ -223,6 +230,11 @@ class KvTransaction {
   template <class Visit>
   void Pass(const KeyRange& range, From from, std::size_t max, Visit visit);
   std::vector<Entry> ScanEntries(const KeyRange& range, std::size_t max, From from, bool values);
+  template <class Map>
+  std::vector<Entry> ScanWith(const Map& writes, const KeyRange& range, std::size_t max, From from,
+                              bool values);
+  /// Fails the transaction unless the record has those bytes.
+  bool CheckSplice(const std::optional<Found>& found, std::size_t offset, std::size_t erased);
   void Note(Status read);
   Buffered& At(std::string_view record);
   Buffered& Load(std::string_view record);
@@ -230,7 +242,7 @@ class KvTransaction {
   /// The transaction will not commit unless the record is at `revision`.
   void Guard(Buffered& buffered, std::int64_t revision);
   void Write(std::string_view record, Buffered& buffered, std::optional<std::string> value);
-  std::string EncodeItems(bool with_guards) const;
+  std::string EncodeItems() const;
   std::string EncodeMini() const;
   void ChargeLarge(std::size_t bytes);
   void ReserveCharged();
@@ -240,6 +252,28 @@ class KvTransaction {
   bool ErasesAll(const KeyRange& range) const;
   bool ErasesSome(const KeyRange& range) const;
 
+  // kv_in_place.cc
+  /// `absent`: it is taken on trust, and a write follows. Null: the read has failed.
+  kv::ResidentRecord* LoadInPlace(std::string_view name, bool absent = false);
+  std::optional<Found> FoundIn(const kv::ResidentRecord* record) const;
+  std::optional<Found> GetInPlace(std::string_view name);
+  std::int64_t RevisionInPlace(std::string_view name);
+  /// LastChange if a batch in flight has written the record; else 0.
+  std::int64_t UncommittedChange(std::string_view name);
+  void PutInPlace(std::string_view name, std::string value, bool absent);
+  void SpliceInPlace(std::string_view name, std::size_t offset, std::size_t erased,
+                     std::string_view inserted);
+  void EraseInPlace(std::string_view name);
+  void DropWritesInPlace(const KeyRange& range);
+  void EraseStoredInPlace(const KeyRange& range);
+  void EndWriteInPlace();
+  Changes ChangesInPlace(const KeyRange& range);
+
+  kv::UndoLists* undo_ = nullptr;
+  kv::ResidentRecord* last_resident_ = nullptr;  // commands come back to it
+  /// By their addresses, modulo a prime: records whose values were charged already.
+  std::array<const kv::ResidentRecord*, 61> charged_residents_{};
+  std::size_t expanded_ = 0;  // records that were erased by ranges
   const std::optional<StoreRecords> of_store_;
   const Records& records_;
   Buffer buffer_;

@@ -3,6 +3,7 @@
 #include <iterator>
 #include <utility>
 
+#include "model/kv/undo_list.h"
 #include "model/redis/commands/kv.h"
 #include "model/redis/commands/mutants.h"
 
@@ -32,9 +33,10 @@ void KvTransaction::Pass(const KeyRange& range, From from, std::size_t max, Visi
 
 /// What the transaction has written in a range, in the order of a scan. Others may be buffered
 /// meanwhile that it has only read.
+template <class Map>
 class KvTransaction::Written {
  public:
-  Written(Buffer& buffer, const KeyRange& range, From from, bool values)
+  Written(const Map& buffer, const KeyRange& range, From from, bool values)
       : first_(buffer.lower_bound(range.begin)),
         last_(IsOpen(range) ? buffer.end() : buffer.lower_bound(range.end)),
         from_(from),
@@ -47,17 +49,26 @@ class KvTransaction::Written {
       const auto at = forwards ? first_ : std::prev(last_);
       const int order = record ? at->first.compare(*record) : 0;
       if (forwards ? order > 0 : order < 0) return false;
-      if (at->second.written && at->second.value) {
-        out.push_back({at->first, values_ ? *at->second.value : std::string()});
+      if (const std::string* const value = PutBy(at->second)) {
+        out.push_back({std::string(at->first), values_ ? *value : std::string()});
       }
       forwards ? ++first_ : --last_;
-      if (record && order == 0) return at->second.written;
+      if (record && order == 0) return IsWrite(at->second);
     }
     return false;
   }
 
  private:
-  Buffer::iterator first_, last_;
+  static bool IsWrite(const Buffered& buffered) { return buffered.written; }
+  static bool IsWrite(const kv::Draft*) { return true; }
+  static const std::string* PutBy(const Buffered& buffered) {
+    return buffered.written && buffered.value ? &*buffered.value : nullptr;
+  }
+  static const std::string* PutBy(const kv::Draft* draft) {
+    return draft->live ? &draft->value : nullptr;
+  }
+
+  typename Map::const_iterator first_, last_;
   const From from_;
   const bool values_;
 };
@@ -78,9 +89,16 @@ std::vector<std::string> KvTransaction::ScanNames(const KeyRange& range, std::si
 
 std::vector<KvTransaction::Entry> KvTransaction::ScanEntries(const KeyRange& range, std::size_t max,
                                                              From from, bool values) {
+  return in_place() ? ScanWith(undo_->order(), range, max, from, values)
+                    : ScanWith(buffer_, range, max, from, values);
+}
+
+template <class Map>
+std::vector<KvTransaction::Entry> KvTransaction::ScanWith(const Map& writes, const KeyRange& range,
+                                                          std::size_t max, From from, bool values) {
   std::vector<Entry> out;
   if (!IsOpen(range) && range.end <= range.begin) return out;
-  Written written(buffer_, range, from, values);
+  Written<Map> written(writes, range, from, values);
   // Otherwise each pop of a batch would step over all that it and the batches in flight have
   // popped.
   const bool forwards = from == From::kFirst;
@@ -117,15 +135,16 @@ std::size_t KvTransaction::Count(const KeyRange& range) {
     written = at->second.written;
   }
   if (written) return ScanEntries(range, 0, From::kFirst, /*values=*/false).size();
-  std::size_t count = 0;
+  std::int64_t count = in_place() ? ChangesInPlace(range).more : 0;
   Pass(range, From::kFirst, 0, [&](auto, auto) {
     ++count;
     return true;
   });
-  return count;
+  return static_cast<std::size_t>(std::max<std::int64_t>(count, 0));  // below 0 after a failed read
 }
 
 std::optional<KvTransaction::Changes> KvTransaction::ChangesIn(const KeyRange& range) {
+  if (in_place()) return ChangesInPlace(range);
   if (ErasesSome(range)) return std::nullopt;
   Changes changes;
   for (auto at = buffer_.lower_bound(range.begin);
