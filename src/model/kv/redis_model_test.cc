@@ -2,6 +2,7 @@
 
 #include <gtest/gtest.h>
 
+#include "model/kv/clear.h"
 #include "model/kv/client_view.h"
 #include "model/kv/deletion_log.h"
 #include "model/kv/import.h"
@@ -99,7 +100,7 @@ TEST(RedisModel, WritesARecordOnceForEachCheckpoint) {
 
 TEST(RedisModel, AnElementThatComesAndGoesNeverTouchesTheEngine) {
   RedisKv kv;
-  kv.Reload();  // the key cache no longer knows that the store is empty
+  kv.Reload();  // the table no longer knows that the store is empty
   const Contents nothing;
   const std::size_t reads = kv.engine.gets + kv.engine.steps;
   for (int i = 0; i < 1000; ++i) kv.Write({{"element" + std::to_string(i), "v"}}, &nothing);
@@ -133,6 +134,94 @@ TEST(RedisModel, DirtyRecordsStayWithinTheirShareOfMemory) {
   }
   EXPECT_EQ(TotalsOf(kv.store)->keys(), 0);
   EXPECT_LE(most, kMemory / 2);
+}
+
+Writes NumberedWrites(int count, const std::optional<std::string>& value) {
+  Writes writes;
+  for (int i = 0; i < count; ++i) writes["k" + std::to_string(i)] = value;
+  return writes;
+}
+
+TEST(RedisModel, CheckpointsOfVersion12LeaveNothingToPurge) {
+  RedisKv kv;
+  RedisKv versioned;
+  for (const char* const value : {"of version 11", "first", "second"}) {
+    kv.Write(NumberedWrites(100, value));
+    versioned.Write(NumberedWrites(100, value));
+    while (CheckpointSome(kv.store, 30).value()) {
+    }
+    EXPECT_EQ(RecordsInSpace(kv.engine, 'k'), 101U);
+    EXPECT_EQ(RecordsInSpace(kv.engine, 'g') == 0, HasResidentFormat(kv.store));
+    kv.Reload();
+    EXPECT_EQ(kv.store.HashKv(0)->hash, versioned.store.HashKv(0)->hash);
+    UseResidentFormat(kv.store);
+  }
+}
+
+TEST(RedisModel, EffectsThatNameWhatTheyReplaceReadNothing) {
+  RedisKv kv;
+  kv.Write({{"a", "old"}});
+  ASSERT_TRUE(kv.store.Checkpoint());
+  kv.Reload();
+  const std::size_t reads = kv.engine.gets + kv.engine.steps;
+  std::string items;
+  AppendItem(items, {.key = "a",
+                     .fate = MiniItem::kPut,
+                     .value = "longer",
+                     .replaced = Head{.mod = 2, .create = 2, .version = 1, .value_bytes = 3}});
+  ASSERT_TRUE(kv.Succeeds(EncodeEffects({.id = 1, .after_revision = 2, .items = items})));
+  EXPECT_EQ(kv.engine.gets + kv.engine.steps, reads);
+  EXPECT_EQ(*TotalsOf(kv.store), testing::TotalsOfContents(StoredContents(kv.store)));
+}
+
+TEST(RedisModel, MalformedEffectsChangeNothing) {
+  RedisKv kv;
+  kv.Write({{"a", "123"}});
+  const Contents before = StoredContents(kv.store);
+  std::string beyond;
+  AppendSplice(beyond, 2, 2, "x");
+  for (const MiniItem& last : {MiniItem{.key = "a", .fate = MiniItem::kSpliced, .value = beyond},
+                               MiniItem{.key = "absent", .fate = MiniItem::kSpliced},
+                               MiniItem{.key = "new", .fate = MiniItem::kDeleted}}) {
+    std::string items = testing::ItemsOf({{"new", "v"}});
+    AppendItem(items, last);
+    EXPECT_EQ(kv.Apply(EncodeEffects({.id = 1, .after_revision = 2, .items = items})).error().code,
+              ErrorCode::kMalformed);
+    EXPECT_EQ(StoredContents(kv.store), before);
+  }
+  kv.Write({{"a", "4"}, {"new", "v"}});
+}
+
+TEST(RedisModel, AScanDoesNotPassRecordsThatAreDeletedInMemory) {
+  RedisKv kv;
+  kv.Write(NumberedWrites(1000, "v"));
+  ASSERT_TRUE(kv.store.Checkpoint());
+  kv.Write(NumberedWrites(999, std::nullopt));
+  Store::VisitProgress progress{.revision = kv.store.revision()};
+  int found = 0;
+  ASSERT_TRUE(kv.store.VisitSome("k", "l", progress, 64, [&](auto...) { return ++found > 0; }));
+  EXPECT_TRUE(progress.done);
+  EXPECT_EQ(found, 1);
+}
+
+TEST(RedisModel, ClearingReadsOnlyWhatItKeeps) {
+  RedisKv kv;
+  UseResidentFormat(kv.store);
+  kv.Write(NumberedWrites(1000, "v"));
+  ASSERT_TRUE(kv.store.Checkpoint());
+  kv.Reload();
+  const auto watcher = kv.Watch("k1", {}, 0);
+  KeyRanges kept;
+  kept.Insert("", "a");
+  const std::string command = EncodeClear(kept, EncodeMinitransaction({}));
+  EXPECT_FALSE(kv.store.Adds(command));
+  const std::size_t reads = kv.engine.gets + kv.engine.steps;
+  ASSERT_TRUE(kv.Succeeds(command));
+  EXPECT_EQ(StoredContents(kv.store), (Contents{{LayoutRecord(), "complete"}}));
+  EXPECT_LE(kv.engine.gets + kv.engine.steps - reads, 2U);
+  EXPECT_EQ(RecordsInSpace(kv.engine, 'k'), 1U);
+  EXPECT_EQ(kv.store.checkpointed(), kv.store.applied());
+  EXPECT_EQ(watcher->Poll(100).error().code, ErrorCode::kCompacted);
 }
 
 TEST(RedisModel, AScanInStepsKeepsItsRevision) {

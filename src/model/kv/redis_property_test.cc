@@ -1,5 +1,5 @@
 // The Redis model against a list of maps: random commands, applied in random groups, with
-// checkpoints, purges, pinned readers and crashes at random points.
+// checkpoints, purges, evictions, pinned readers and crashes at random points.
 #include <gtest/gtest.h>
 
 #include <algorithm>
@@ -8,11 +8,16 @@
 
 #include "base/knob.h"
 #include "base/random.h"
+#include "model/kv/clear.h"
+#include "model/kv/key_cache.h"
 #include "model/kv/mutants.h"
+#include "model/kv/point_reads.h"
 #include "model/kv/range_reader.h"
 #include "model/kv/redis_test_support.h"
 #include "model/kv/snapshot.h"
 #include "model/kv/staged_txn.h"
+#include "model/kv/table_upkeep.h"
+#include "model/kv/unversioned.h"
 #include "model/redis/keys/key_record.h"
 
 namespace coterie::kv {
@@ -53,6 +58,7 @@ class DrawnRedisLog {
     if (kind < 65) return EndHistory();
     if (kind < 160) return Guarded();
     if (kind < 220) return LoseEffects();
+    if (kind < 230 && upgraded()) return Clear();
     ApplyEffects(SomeWrites(random_.Chance(0.05) ? 150 : 5));
   }
   void EndHistory() {
@@ -77,9 +83,14 @@ class DrawnRedisLog {
     return after == found->second.begin() ? 0 : *(after - 1);
   }
 
+  /// Of a record that is live at the last revision, without its size.
+  Head HeadOf(const std::string& key) const { return heads_.at(key); }
+
   std::vector<Entry> entries;
+  std::size_t upgraded_at = SIZE_MAX;  ///< the entries from here on may be of version 12
 
  private:
+  bool upgraded() const { return entries.size() >= upgraded_at; }
   std::string Value() { return std::to_string(random_.Next()).substr(0, random_.Below(19)); }
   Writes SomeWrites(std::uint64_t max) {
     Writes writes;
@@ -95,6 +106,10 @@ class DrawnRedisLog {
       if (!value && !next->contains(key)) continue;
       if (next == states_.back()) next = std::make_shared<Contents>(*next);
       changes_[key].push_back(revision() + 1);
+      Head& head = heads_[key];
+      head = {.mod = revision() + 1,
+              .create = head.live() ? head.create : revision() + 1,
+              .version = value ? head.version + 1 : 0};
       value ? void((*next)[key] = *value) : void(next->erase(key));
     }
     states_.push_back(std::move(next));
@@ -106,8 +121,61 @@ class DrawnRedisLog {
     entries.push_back({EncodePut(put.SerializeAsString()), std::nullopt});
     Commit({{put.key(), put.value()}});
   }
-  void ApplyEffects(const Writes& writes) {
-    const std::string items = testing::ItemsOf(writes, &At(revision()));
+  /// In any order, with splices and replaced versions. A splice changes its value in `writes`.
+  std::string ItemsOfVersion12(Writes& writes) {
+    std::string items;
+    for (auto& [key, value] : writes) {
+      const auto old = At(revision()).find(key);
+      const bool absent = old == At(revision()).end();
+      MiniItem item{.key = key,
+                    .absent = absent && random_.Chance(0.7),
+                    .fate = value ? MiniItem::kPut : MiniItem::kDeleted};
+      if (!absent && random_.Chance(0.7)) item.replaced = HeadOf(key).WithValue(old->second);
+      std::string bytes = value.value_or("");
+      if (!absent && value && random_.Chance(0.3)) {
+        item.fate = MiniItem::kSpliced;
+        bytes = Splice(*value = old->second);
+      }
+      item.value = bytes;
+      std::string encoded;
+      AppendItem(encoded, item);
+      items.insert(random_.Chance(0.5) ? 0 : items.size(), encoded);
+    }
+    return items;
+  }
+  std::string Splice(std::string& value) {
+    std::string splices;
+    for (std::uint64_t i = random_.Below(3); i > 0; --i) {
+      const std::size_t offset = random_.Below(value.size() + 1);
+      const std::size_t erased = random_.Below(value.size() - offset + 1);
+      const std::string inserted = Value();
+      AppendSplice(splices, offset, erased, inserted);
+      value.erase(offset, erased).insert(offset, inserted);
+    }
+    return splices;
+  }
+  void Clear() {
+    KeyRanges kept;
+    kept.Insert("", "a");
+    kept.Insert("k2", "k3");
+    Writes writes = SomeWrites(4);
+    const bool late = random_.Chance(0.2);
+    const std::string items = testing::ItemsOf(writes);
+    const std::string writing = EncodeMinitransaction(
+        {.decided_at = revision() - (late ? 1 : 0), .then_only = true, .items = items});
+    const bool succeeds = !late && renewed_ == 0;
+    entries.push_back({EncodeClear(kept, writing), succeeds});
+    if (!succeeds) return;
+    for (const auto& [key, value] : At(revision())) {
+      if (kept.Contains(key)) continue;
+      writes.try_emplace(key);
+      heads_.erase(key);
+    }
+    Commit(writes);
+  }
+  void ApplyEffects(Writes writes) {
+    const std::string items =
+        upgraded() ? ItemsOfVersion12(writes) : testing::ItemsOf(writes, &At(revision()));
     const Effects effects{.id = random_.Next() | 1,
                           .after_revision = revision(),
                           .after_id = random_.Chance(0.5) ? last_effects_ : 0,
@@ -188,26 +256,65 @@ class DrawnRedisLog {
   Random& random_;
   std::vector<std::shared_ptr<Contents>> states_;  // by revision
   std::map<std::string, std::vector<Revision>> changes_;
+  std::map<std::string, Head> heads_;
   Revision renewed_ = 0;
   std::uint64_t last_effects_ = 0;
 };
 
-/// After a crash it holds the batches up to a random one.
+/// After a crash it holds the batches up to a random one. An ingestion lands at a random moment.
 class CrashingEngine final : public testing::MapEngine {
  public:
   explicit CrashingEngine(Random& random) : random_(random) {}
   Status Write(storage::Batch batch) override {
+    disturbed_ingestion = disturbed_ingestion || ingested_ != nullptr;
     Status written = MapEngine::Write(std::move(batch));
     if (random_.Chance(0.05)) durable_ = content();
     return written;
   }
+  std::unique_ptr<storage::Ingestion> Ingest(storage::SortedRecords records) override {
+    ingested_ = std::make_unique<storage::SortedRecords>(std::move(records));
+    return std::make_unique<SlowIngestion>(*this);
+  }
+  Status Land() {
+    if (ingested_ == nullptr) return Ok();
+    storage::Batch batch = storage::BatchOf(*std::exchange(ingested_, nullptr));
+    const auto& changes = batch.changes();
+    if (std::ranges::adjacent_find(changes, std::greater_equal(), &storage::Batch::Change::key) !=
+        changes.end()) {
+      return Fail(ErrorCode::kCorruptState, "ingested records are out of order");
+    }
+    return Write(std::move(batch));
+  }
+  std::unique_ptr<storage::ReadView> View() const override {
+    auto view = std::make_unique<CopiedView>();
+    view->engine.mutable_content() = content();
+    return view;
+  }
+  std::unique_ptr<storage::Iterator> Iterate(std::string lower, std::string upper,
+                                             const storage::ReadView* view) const override {
+    if (view == nullptr) return MapEngine::Iterate(std::move(lower), std::move(upper), nullptr);
+    return static_cast<const CopiedView*>(view)->engine.Iterate(lower, upper, nullptr);
+  }
   void Crash() {
+    ingested_.reset();
     if (random_.Chance(0.5)) durable_ = content();
     mutable_content() = durable_;
   }
 
+  bool disturbed_ingestion = false;
+
  private:
+  struct CopiedView final : storage::ReadView {
+    testing::MapEngine engine;
+  };
+  struct SlowIngestion final : storage::Ingestion {
+    explicit SlowIngestion(CrashingEngine& of) : engine(of) {}
+    Result<bool> Poll() override { return engine.ingested_ == nullptr; }
+    CrashingEngine& engine;
+  };
+
   Random& random_;
+  std::unique_ptr<storage::SortedRecords> ingested_;
   Map durable_;
 };
 
@@ -215,14 +322,20 @@ class CrashingEngine final : public testing::MapEngine {
 class RedisModelRun {
  public:
   explicit RedisModelRun(std::uint64_t seed)
-      : random_(seed), log_(random_, seed % 3 == 0), engine_(random_) {}
+      : random_(seed), log_(random_, seed % 3 == 0), engine_(random_) {
+    if (seed % 5 != 0) log_.upgraded_at = log_.entries.size() + random_.Below(60);
+  }
 
   Status Run() {
     for (int i = 0; i < 250; ++i) log_.Draw();
     log_.EndHistory();
     COT_TRY(Open());
     for (int crashes = 0; store_->applied().value < log_.entries.size();) {
+      const bool upgraded = store_->applied().value >= log_.upgraded_at;
+      if (upgraded) UseResidentFormat(*store_);
       COT_TRY(ApplySome());
+      if (random_.Chance(0.3)) COT_TRY(engine_.Land());
+      COT_TRY(ChangeMemory());
       if (random_.Chance(0.25)) COT_TRY(CheckpointSome(*store_, 1 + random_.Below(20)));
       if (random_.Chance(0.3)) COT_TRY(store_->PurgeSome(1 + random_.Below(200)));
       if (random_.Chance(0.05)) snapshots_.push_back(std::make_unique<Snapshot>(*store_));
@@ -230,6 +343,8 @@ class RedisModelRun {
       if (random_.Chance(0.05)) COT_TRY(CompareHistory());
       if (crashes < 8 && random_.Chance(0.04)) {
         ++crashes;
+        store_.reset();  // an ingestion may outlive it
+        if (random_.Chance(0.5)) COT_TRY(engine_.Land());
         engine_.Crash();
         COT_TRY(Open());
       }
@@ -246,10 +361,16 @@ class RedisModelRun {
   Status Open() {
     snapshots_.clear();
     StoreOptions options;
-    options.key_cache_bytes_max = random_.Chance(0.5) ? random_.Below(40'000) : 1 << 20;
+    options.key_cache = memory_ = std::make_shared<KeyCacheMemory>(DrawCapacity());
     options.apply_records_max = random_.Chance(0.8) ? 100 : 0;
     store_ = std::make_unique<Store>(executor_, options);
     return store_->Load(engine_);
+  }
+  std::size_t DrawCapacity() { return random_.Chance(0.5) ? random_.Below(40'000) : 1 << 20; }
+  Status ChangeMemory() {
+    if (random_.Chance(0.1)) memory_->resident()->Resize(DrawCapacity());
+    COT_TRY(TendTable(*store_, 1 + random_.Below(50)));
+    return Ok();
   }
   Status ApplySome() {
     std::vector<model::StateMachine::Command> commands;
@@ -288,6 +409,10 @@ class RedisModelRun {
       return false;
     }));
     COT_TRY(Require(found == expected.end() ? !value : value == found->second, "a point read"));
+    if (HasRedisModel(*store_)) {
+      COT_ASSIGN(const auto view, ReadRecord(*store_, key));
+      COT_TRY(Require(view ? value == view->value : !value, "a view"));
+    }
     COT_ASSIGN(const Revision changed, store_->LastChange(key));
     const Revision truth = log_.LastChange(key, revision);
     COT_TRY(Require(value ? changed == truth : changed >= truth || !HasRedisModel(*store_),
@@ -315,6 +440,12 @@ class RedisModelRun {
       for (const Snapshot::Entry& entry : entries) contents[entry.key] = entry.value;
     }
     COT_TRY(Require(contents == log_.At((*snapshot)->revision()), "a snapshot"));
+    const std::string key = log_.Key();
+    Snapshot::Range one{.begin = key};
+    COT_ASSIGN(const auto found, (*snapshot)->ReadSome(one, 1));
+    COT_TRY(Require(found.size() == contents.count(key) &&
+                        (found.empty() || found.front().value == contents.at(key)),
+                    "a pinned point read"));
     if (random_.Chance(0.4)) snapshots_.erase(snapshot);
     return Ok();
   }
@@ -343,6 +474,8 @@ class RedisModelRun {
   /// In the end the engine has one version of each record, and no version lists.
   Status CompareEngine() {
     snapshots_.clear();
+    COT_TRY(Require(!engine_.disturbed_ingestion, "a write during an ingestion"));
+    COT_TRY(engine_.Land());
     COT_TRY(store_->Checkpoint());
     for (bool more = true; more;) {
       COT_ASSIGN(more, store_->PurgeSome(1000));
@@ -352,7 +485,30 @@ class RedisModelRun {
     const Contents& expected = log_.At(log_.revision());
     COT_TRY(Require(testing::StoredContents(*store_) == expected, "the final state"));
     COT_TRY(Require(testing::RecordsInSpace(engine_, 'k') == expected.size(), "the versions"));
-    return Require(testing::RecordsInSpace(engine_, 'g') == 0, "the version lists");
+    COT_TRY(Require(testing::RecordsInSpace(engine_, 'g') == 0, "the version lists"));
+    COT_TRY(CompareHeads());
+    memory_->resident()->Resize(1 << 20);
+    testing::FinishTableWork(*store_);
+    const std::size_t reads = engine_.gets + engine_.steps;
+    for (int i = 0; i < 10; ++i) COT_TRY(CompareReads());
+    COT_TRY(Require(engine_.gets + engine_.steps == reads, "a read of the engine"));
+    store_.reset();
+    const runtime::CacheUse use = memory_->resident()->use();
+    if (use.bytes != 0 || use.pinned != 0) return Fail(ErrorCode::kCorruptState, "memory is left");
+    return Ok();
+  }
+  Status CompareHeads() const {
+    std::string scratch;
+    for (const auto& [record, value] : engine_.content()) {
+      const auto name = layout::ParseKeyRecord(record);
+      if (!name) continue;
+      COT_TRY(Require(name->revision != 0 || log_.upgraded_at != SIZE_MAX, "the format"));
+      const std::string key(layout::UserKey(name->prefix, scratch).value());
+      if (key == redis::ordered::LayoutRecord()) continue;
+      COT_TRY(
+          Require(ParseStoredVersion(record, value).value().head == log_.HeadOf(key), "a head"));
+    }
+    return Ok();
   }
 
   Random random_;
@@ -360,6 +516,7 @@ class RedisModelRun {
   CrashingEngine engine_;
   testing::IdleExecutor executor_;
   runtime::Notification wake_{executor_};
+  std::shared_ptr<KeyCacheMemory> memory_;
   std::unique_ptr<Store> store_;
   std::vector<std::unique_ptr<Snapshot>> snapshots_;
 };
@@ -378,16 +535,18 @@ std::string FirstRedisModelDifference(std::uint64_t seeds) {
 }
 
 TEST(RedisModelProperty, AgreesWithTheNaiveModelAcrossCrashes) {
-  EXPECT_EQ(FirstRedisModelDifference(36), "");
+  EXPECT_EQ(FirstRedisModelDifference(60), "");
 }
 
 TEST(RedisModelProperty, MutantsDie) {
   for (const Mutant mutant :
        {Mutant::kAbsorbPinned, Mutant::kAbsorbCheckpointed, Mutant::kKeepOrphans,
         Mutant::kPurgeEarly, Mutant::kForgetStoredDeleted, Mutant::kIgnorePredecessor,
-        Mutant::kForgetDeletions}) {
+        Mutant::kForgetDeletions, Mutant::kStayComplete, Mutant::kLoadPastEviction,
+        Mutant::kKeepOldVersion, Mutant::kKeepUnversioned, Mutant::kOverwritePinned,
+        Mutant::kOverwriteUnpurged, Mutant::kClearPinned, Mutant::kForgetCleared}) {
     active_mutant = mutant;
-    EXPECT_NE(FirstRedisModelDifference(36), "") << static_cast<int>(mutant) << " survives";
+    EXPECT_NE(FirstRedisModelDifference(60), "") << static_cast<int>(mutant) << " survives";
   }
   active_mutant = Mutant::kNone;
 }

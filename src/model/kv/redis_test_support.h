@@ -8,6 +8,7 @@
 #include "model/kv/command_options.h"
 #include "model/kv/minitransaction.h"
 #include "model/kv/redis_model.h"
+#include "model/kv/table_upkeep.h"
 #include "model/kv/test_support.h"
 
 namespace coterie::kv::testing {
@@ -43,6 +44,13 @@ inline Contents StoredContents(const Store& store) {
   });
   if (!read) contents["<error>"] = read.error().message;
   return contents;
+}
+
+/// Does all that TendTable can do now.
+inline void FinishTableWork(Store& store) {
+  Result<TableWork> work = TableWork::kMore;
+  while (work && *work == TableWork::kMore) work = TendTable(store, 100);
+  EXPECT_TRUE(work);
 }
 
 inline RecordTotals TotalsOfContents(const Contents& contents) {

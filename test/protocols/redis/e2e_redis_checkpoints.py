@@ -97,9 +97,37 @@ def a_snapshot_has_what_is_only_in_memory(cluster):
     check("n3")
 
 
+def a_restarted_node_reads_from_memory_again(cluster):
+    client = connect("n3")
+
+    def reads_of_misses():
+        before = metric("n3", "engine_reads_total")
+        claim(not any(client.mget([DRAW.randbytes(8).hex() for _ in range(500)])), "the keys are absent")
+        return metric("n3", "engine_reads_total") - before
+
+    wait_for("the table is complete", lambda: reads_of_misses() < 100)
+    check("n3")
+
+
+def data_beyond_the_memory_survives_a_crash(cluster):
+    client = connect("n1")
+    before = metric("n2", "engine_ingested_records_total")
+    for _ in range(100):
+        values = {f"s{DRAW.randrange(20_000)}": DRAW.randbytes(12_000) for _ in range(80)}
+        STRINGS.update(values)
+        client.mset(values)
+    wait_for("checkpoints are ingested", lambda: metric("n2", "engine_ingested_records_total") > before)
+    write(client, rounds=30, keys=20_000, size=10)
+    does(cluster, "fault", "kill", "n2")
+    restart("n2")
+    check("n2")
+
+
 main(
     a_hot_key_is_written_once_for_each_checkpoint,
     a_crash_of_all_nodes_loses_nothing,
     a_snapshot_has_what_is_only_in_memory,
+    a_restarted_node_reads_from_memory_again,
+    data_beyond_the_memory_survives_a_crash,
     cluster=CLUSTER,
 )
