@@ -20,6 +20,8 @@ coterie_test(node_redis_test
           history_test.cc key_records_test.cc lists_test.cc other_database_test.cc paxos_test.cc ranks_test.cc scripting_test.cc streams_test.cc
           shards/shards_test.cc strings_test.cc transaction_test.cc
   DEPS coterie_node_redis coterie_net coterie_placement coterie_storage)
+coterie_test(node_redis_large_test SOURCES large_operations_test.cc
+  DEPS coterie_node_redis coterie_net coterie_placement coterie_storage)
 set(memory_ranges ${CMAKE_SOURCE_DIR}/src/sql/testing/memory_ranges.cc)
 coterie_test(node_redis_peer_test SOURCES peer_test.cc redis8_test.cc scripts_peer_test.cc ${memory_ranges}
   DEPS coterie_node_redis coterie_net coterie_placement coterie_sql coterie_storage)

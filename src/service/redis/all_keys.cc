@@ -7,6 +7,7 @@
 #include "model/kv/redis_model.h"
 #include "model/redis/reply/reply_limits.h"
 #include "model/redis/reply/text.h"
+#include "service/redis/fair_yield.h"
 #include "service/redis/raft.h"
 #include "service/redis/scan_attempts.h"
 #include "storage/nonblocking_read.h"
@@ -48,7 +49,7 @@ Task<Status> RaftJobs::VisitAll(
     }
     attempts = {};
     COT_CO_TRY(visited);
-    if (!progress.done) co_await runtime::Yield(world_.executor());
+    if (!progress.done) co_await YieldToOtherClients(&world_.executor());
   }
   co_return Ok();
 }

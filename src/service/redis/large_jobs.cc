@@ -39,14 +39,14 @@ bool HasLargeRequest(const Job& job) {
 /// The transaction as one minitransaction. nullopt: it has to be staged.
 std::optional<std::string> EncodeUnstaged(KvTransaction& kv, const Job& job,
                                           const std::string& reply) {
-  if (!kv.records().redis_model() || kv.requires_unchanged() ||
+  if (!kv.records().redis_model() || kv.revisions_recur ||
       kv.operations() > kUnstagedOperationsMax.value() || kv.bytes() > kTransactionBytesMax) {
     return std::nullopt;
   }
   const Job* const alone = &job;
   const std::string receipt = EncodeReceipt({&alone, 1}, {&reply, 1});
   kv.options = OptionsFor(kv.options, job, receipt);
-  kv.may_be_mini = true;
+  kv.may_be_mini = kv.hopeful = true;
   Result<std::string> command = kv.Encode();
   kv.options.receipt = {};
   if (!command || command->size() > kLargeRecordBytesMax) return std::nullopt;  // by long guards
@@ -115,6 +115,7 @@ Task<std::string> RaftJobs::RunLarge(const Job* job) {
   const Instant memory_deadline =
       HasLargeRequest(*job) ? std::max(job->deadline, world_.Now() + kMemoryWaitMin) : deadline;
   bool prewrites = writes && !revisions_recur;
+  bool clears = true;
   for (int conflicts = 0; conflicts < kLargeTriesMax;) {
     if (memory.refused()) {
       running.reset();  // the jobs behind it may hold the memory that it waits for
@@ -133,6 +134,7 @@ Task<std::string> RaftJobs::RunLarge(const Job* job) {
       attempt.objects->prewriter = &attempt.prewriter.emplace(world_, keyspace_, history_,
                                                               attempt.records, *attempt.objects);
     }
+    if (!clears) attempt.objects->kv().may_clear = false;
     if (writes) lock_holder_ = &attempt.objects->kv();
     // A record was written between the snapshot and its first read. That cannot happen again.
     if (conflicts > 0) attempt.objects->kv().LockAll();
@@ -140,6 +142,7 @@ Task<std::string> RaftJobs::RunLarge(const Job* job) {
     lock_holder_ = nullptr;
     const KvTransaction& kv = attempt.objects->kv();
     if (kv.requires_unchanged()) prewrites = false;
+    if (kv.clears() && !kv.error() && !attempt.unstaged) clears = false;
     if (kv.operations() + kv.visited() > kTransactionOperationsMax) {
       // Freeing millions of records takes longer than a turn may.
       std::function<void()> free = [objects = std::move(attempt.objects)]() mutable {
@@ -165,7 +168,7 @@ Task<Result<std::optional<std::string>>> RaftJobs::TryLarge(const Job* job, Larg
     if (reply.size() > 2 * kv.charged_bytes()) kv.Charge(reply.size() / kRequestCopies);
     if (kv.error() || !kv.changed()) return;
     attempt->unstaged = EncodeUnstaged(kv, *job, reply);
-    if (!attempt->unstaged) kv.Stage(attempt->builder);
+    if (!attempt->unstaged && !kv.clears()) kv.Stage(attempt->builder);
   };
   co_await attempt->run->Run(std::move(work), attempt->deadline);
   if (!objects.overdue.empty()) {
@@ -179,6 +182,7 @@ Task<Result<std::optional<std::string>>> RaftJobs::TryLarge(const Job* job, Larg
   }
   if (kv.error()) co_return std::unexpected(*kv.error());
   COT_CO_TRY(kv.Fits());
+  if (kv.clears() && !attempt->unstaged) co_return std::nullopt;
   if (kv.changed()) {
     const Result<bool> happened = co_await CommitLarge(job, attempt);
     if (!happened && StopsDeferring(objects, happened.error())) co_return std::nullopt;

@@ -4,6 +4,7 @@
 #include <optional>
 
 #include "clock/wall_interval.h"
+#include "model/kv/clear.h"
 #include "model/kv/minitransaction.h"
 #include "model/redis/commands/mutants.h"
 #include "model/redis/reply/reply_limits.h"
@@ -301,6 +302,7 @@ void RaftJobs::Prepare(Objects& objects, const kv::Store& store) const {
   KvTransaction& kv = objects.kv();
   kv.may_be_mini = minitransactions;
   kv.revisions_recur = revisions_recur;
+  kv.may_clear = !revisions_recur && kv::MayClear(store);
   if (revisions_recur) objects.term = kv::RangeReader::AppliedTerm(store).value;
   if (command_options) kv.options = {.pausable = true, .term = Term(objects.term)};
   kv.options.stored = kv::HasRedisModel(store);

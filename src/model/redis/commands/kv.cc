@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "base/knob.h"
+#include "model/kv/clear.h"
 #include "model/kv/command_codec.h"
 #include "model/kv/minitransaction.h"
 #include "model/redis/commands/mutants.h"
@@ -27,6 +28,17 @@ constexpr Knob kInlineBytesMax{"redis.bytes_inline", 16u << 20, 32u << 10};
 KeyRange ErasedRange(const std::pair<const std::string, std::string>& erased) {
   return {.begin = erased.first,
           .end = erased.second.empty() ? std::string(1, '\0') : erased.second};
+}
+
+/// Requires: the ranges include the first and the last record.
+kv::KeyRanges GapsBetween(const kv::KeyRanges& erased) {
+  kv::KeyRanges gaps;
+  std::string from;
+  for (const auto& [begin, end] : erased.ranges()) {
+    if (!from.empty() && from < begin) gaps.Insert(from, begin);
+    from = end;
+  }
+  return gaps;
 }
 
 /// Whether only commands of the Redis model can have written `record`.
@@ -100,6 +112,10 @@ void KvTransaction::Block() {
 void KvTransaction::WriteAll() {
   RequireUnchanged();
   if (lock_holder != nullptr) Block();
+  // A clear also breaks the WATCH of absent keys, so a small store deletes record by record.
+  constexpr std::int64_t kDeletedRecordsMax = 10'000;
+  const kv::RecordTotals* const totals = records_.totals();
+  clears_ = may_clear && (totals == nullptr || totals->all().records > kDeletedRecordsMax);
 }
 
 bool KvTransaction::Locks(std::string_view record) const {
@@ -320,7 +336,7 @@ void KvTransaction::DropWrites(const KeyRange& range) {
 
 void KvTransaction::EraseStored(const KeyRange& range) {
   if (in_place()) return EraseStoredInPlace(range);
-  if (large()) {  // a staged transaction has no range deletions
+  if (large() && !clears_) {  // a staged transaction has no range deletions
     Note(records_.VisitRange(range.begin, range.end, 0, [&](std::string_view stored, auto, auto) {
       const std::string record(stored);
       Buffered& buffered = At(record);
@@ -374,6 +390,7 @@ Status KvTransaction::Fits() const {
 Result<std::string> KvTransaction::Encode() const {
   if (error_) return std::unexpected(*error_);
   COT_TRY(Fits());
+  if (clears_) return EncodeMini();
   const bool tells_ranges = hopeful && !revisions_recur;
   if (may_be_mini && !erases_ranges() && (passed_.empty() || tells_ranges)) return EncodeMini();
   TxnRequest request;
@@ -466,8 +483,9 @@ std::string KvTransaction::EncodeMini() const {
   const std::string items = EncodeItems();
   std::string command =
       kv::EncodeMinitransaction({.decided_at = revisions_recur ? 0 : records_.revision(),
-                                 .then_only = !passed_.empty(),
+                                 .then_only = large() ? requires_unchanged() : !passed_.empty(),
                                  .items = items});
+  if (clears_) command = kv::EncodeClear(GapsBetween(erased_), command);
   kv::AppendOptions(command,
                     {.term = options.term, .receipt = options.receipt, .stored = options.stored});
   return command;

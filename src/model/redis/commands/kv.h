@@ -59,6 +59,7 @@ class KvTransaction {
   bool revisions_recur = false;
   /// One that guards ranges holds only if nothing at all has changed: worth one try.
   bool hopeful = false;
+  bool may_clear = false;  ///< see kv::MayClear
   /// Of the encoded command.
   kv::CommandOptions options;
   /// Whether any call may throw OverBudget. Set while commands run, by who catches it.
@@ -93,8 +94,10 @@ class KvTransaction {
   /// It erases records that no guard covers: if large, it commits only if nothing has changed.
   void RequireUnchanged() { requires_unchanged_ = true; }
   bool requires_unchanged() const { return requires_unchanged_ || !passed_.empty(); }
-  /// It writes every key, so any lock_holder blocks it.
+  /// It is about to erase every key, so any lock_holder blocks it.
   void WriteAll();
+  /// Whether it commits its erased ranges by clearing the store. It then cannot be staged.
+  bool clears() const { return clears_; }
   std::size_t operations_max() const {
     return large() ? kLargeOperationsMax : kTransactionOperationsMax;
   }
@@ -297,6 +300,7 @@ class KvTransaction {
   bool outgrown_ = false;
   bool blocked_ = false;
   bool locks_all_ = false;
+  bool clears_ = false;
   bool requires_unchanged_ = false;
   std::optional<Error> error_;
 };
