@@ -164,6 +164,12 @@ TEST_F(KeyRecords, AnswerAsTheSharedLayoutDoes) {
   EXPECT_EQ(CompareWithTinyKnobs(4), "");
 }
 
+TEST_F(KeyRecords, AnswerAlikeWhenPacked) {
+  UseModel(KeyModel::kPacked);
+  EXPECT_EQ(CompareWithShared(102, 3000), "");
+  EXPECT_EQ(CompareWithTinyKnobs(4), "");
+}
+
 TEST_F(KeyRecords, AnswerAlikeDuringAConversion) {
   UseModel(KeyModel::kConverting, 60);
   EXPECT_EQ(CompareWithShared(101, 3000), "");

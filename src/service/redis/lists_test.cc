@@ -161,7 +161,11 @@ TEST_P(ModelLists, EndsCostTheirOwnSize) {
   Do("LREM l 1 20");
   Do("LREM l 1 4970");
   EXPECT_LT(cost(ends), 200u);
-  EXPECT_GT(cost(middle), 2000u);
+  if (GetParam() == KeyModel::kPacked) {
+    EXPECT_LT(cost(middle), 50u);
+  } else {
+    EXPECT_GT(cost(middle), 2000u);
+  }
   Do("LPOP l 21");
   Do("RPOP l 31");
   EXPECT_LT(cost(middle), 10u);

@@ -17,14 +17,21 @@ EVERYWHERE = """SET kK M; GET kK; INCR nK; MSET * kK M; DEL kK hK; DEL sK; UNLIN
 ORDERED = """RPUSH lK * M; LPUSH lK * M; LREM lK K M; LINSERT lK BEFORE M M; LPOS lK M COUNT 0; LINDEX lK N; LRANGE lK N N; LRANGE lK 0 -1;
     LPOP lK K; SUNIONSTORE sK sK sK; SINTERCARD 2 sK sK; ZUNIONSTORE zK 2 zK zK; ZPOPMIN zK K; COPY hK hK REPLACE; SORT lK ALPHA;
     EVAL local\tn=0\tfor\ti=1,40\tdo\tn=n+#redis.call('srandmember',KEYS[1],1)+#redis.call('smembers',KEYS[1])\tend\treturn\tn 1 sK"""
-KEYSPACES = {0: (None, f"{EVERYWHERE};{ORDERED}"), 1: (["raft", "--partition", "range"], f"{EVERYWHERE};{ORDERED}"),
+# Collections that grow out of their key records one element at a time, and chunks that split and go. I: an entry's ID.
+PACKED = """HSET hK M M; SADD sK M; ZADD zK N M; RPUSH lK M; LPUSH lK M; RPOP lK; LSET lK N a-longer-value-than-others; LTRIM lK K N;
+    LMOVE lK lK RIGHT LEFT; LREM lK -1 M; LPOS lK M RANK -1; COPY lK lK REPLACE; RENAME zK zK; ZREVRANGEBYSCORE zK N N WITHSCORES;
+    XADD xK 1-* f M; XADD xK 1-* f M; XADD xK 1-* f M; XADD xK 1-* * M M; XADD xK MAXLEN 20 1-* f M; XDEL xK I I I; XTRIM xK MINID I;
+    XRANGE xK I +; XREVRANGE xK I - COUNT 9; XREAD COUNT K STREAMS xK I; COPY xK xK REPLACE"""
+KEYSPACES = {0: (None, f"{EVERYWHERE};{ORDERED};{PACKED}"),
+             1: (["raft", "--partition", "range"], f"{EVERYWHERE};{ORDERED}"),
              2: (["leaderless"], EVERYWHERE)}
 
 
 def drawn(rng, templates):
     head, _, repeated = rng.choice(templates).strip().partition(" * ")
     words = head.split(" ") + repeated.split() * rng.randrange(1, 25)
-    fill = {"M": lambda: f"m{rng.randrange(60)}", "N": lambda: rng.randrange(-40, 40), "K": lambda: rng.randrange(3)}
+    fill = {"M": lambda: f"m{rng.randrange(60)}", "N": lambda: rng.randrange(-40, 40), "K": lambda: rng.randrange(3),
+            "I": lambda: f"1-{rng.randrange(30)}"}
     return [words[0], *(fill[word]() if word in fill else word[0] + str(rng.randrange(2 + 20 * (word == "kK")))
                         if word[1:] == "K" else word for word in words[1:])]
 
@@ -64,7 +71,7 @@ def replies_do_not_depend_on_knobs():
                 ours = Client(demo.nodes["n1"]["address"])
                 wait_for("it serves", lambda ours=ours, number=database: ours("SELECT", number) == "OK" and ours("DBSIZE") == 0)
                 peer("FLUSHDB")
-                compare(ours, peer, random.Random(f"{seed} {database}"), templates.split(";"), 150)
+                compare(ours, peer, random.Random(f"{seed} {database}"), templates.split(";"), 150 if replication else 400)
 
 
 if __name__ == "__main__":

@@ -265,7 +265,9 @@ def a_feed_shows_collections_as_a_plain_keyspace_does(cluster):
 
     commands = [("HSET", "wide", *range(2400)), ("RENAME", "wide", "moved"), ("HSET", "moved", 0, "new"), ("HDEL", "moved", 2),
                 ("SADD", "gone", *range(40)), ("DEL", "gone"), ("SADD", "text", "member"), ("SET", "text", "string"),
-                ("RPUSH", "list", "a", "b"), ("LPOP", "list"), ("XADD", "stream", "1-1", "f", "v"), ("SADD", "zz", "last")]
+                ("RPUSH", "list", "a", "b"), ("LPOP", "list"), ("XADD", "stream", "1-1", "f", "v"),
+                ("HSET", "grows", "a", 1, "b", 2), ("HSET", "grows", "b", 3, "c", "x" * 5000), ("RPUSH", "list", *["y" * 900] * 12),
+                ("LSET", "list", 6, "z" * 3000), ("LTRIM", "list", 5, -2), ("RENAME", "list", "chunks"), ("SADD", "zz", "last")]
     plain, model = create(cluster, "records", "--replication", "raft"), create(cluster, "collections", "--model", "redis")
     model.delete("absent")  # the first write switches the model
     before = cluster.admin("GET", "/keyspaces/collections/feed?from=now&wait_ms=0")["next"]
