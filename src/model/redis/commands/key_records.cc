@@ -190,6 +190,13 @@ void Objects::WriteKeyRecord(std::string_view key, const Object& object) {
   }
 }
 
+void Objects::RefundPack(std::string_view key, const Object& object) {
+  if (!kv_.large() || object.pack.size() <= kSmallChargeBytesMax) return;
+  const auto stored = kv_.Peek(StringRecord(key));
+  if (stored && stored->mod_revision != 0)
+    kv_.Refund({.other = std::min(object.pack.size(), kv_.charges().other)});
+}
+
 // Transactions that start from one revision draw different numbers, so they need no shared counter.
 Identity Objects::NewIdentity(std::string_view key) {
   if (COT_ORDERED_MUTANT(kReuseIdentity)) return Identity::OfName(key);

@@ -141,8 +141,7 @@ void KvTransaction::ChargeScript(std::size_t bytes) {
 }
 
 void KvTransaction::ChargeLarge(std::size_t bytes) {
-  constexpr std::size_t kSmallBytesMax = 256;
-  (bytes <= kSmallBytesMax ? small_charged_bytes_ : charged_bytes_) += bytes;
+  (bytes <= kSmallChargeBytesMax ? small_charged_bytes_ : charged_bytes_) += bytes;
   ReserveCharged();
   on_work();
   if (!interruptible) return;

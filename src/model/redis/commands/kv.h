@@ -35,6 +35,7 @@ inline constexpr std::size_t kLargeOperationsMax = 4'200'000;
 inline constexpr std::size_t kLargeRecordBytesMax = 2u << 20;
 /// Memory for the small records of a large transaction; kWorkingBytesMax limits the others.
 inline constexpr std::size_t kLargeSmallRecordsBytesMax = std::size_t{1} << 30;
+inline constexpr std::size_t kSmallChargeBytesMax = 256;  ///< what counts as such a record
 /// Of a string, where one over kTransactionBytesMax is stored in chunks.
 inline constexpr std::size_t kLongStringBytesMax = 64u << 20;
 
@@ -141,6 +142,8 @@ class KvTransaction {
   /// The first `max` (0: all) records of `range` in order, or the last ones, the last one first;
   /// like Peek.
   std::vector<Entry> Scan(const KeyRange& range, std::size_t max, From from = From::kFirst);
+  /// The same for a page that the caller drops at once, and whose charge is refunded.
+  std::vector<Entry> ScanPage(const KeyRange& range, std::size_t max, From from = From::kFirst);
   /// The same without the values, which are neither copied nor charged.
   std::vector<std::string> ScanNames(const KeyRange& range, std::size_t max,
                                      From from = From::kFirst);

@@ -128,6 +128,14 @@ std::vector<KvTransaction::Entry> KvTransaction::ScanWith(const Map& writes, con
   return out;
 }
 
+std::vector<KvTransaction::Entry> KvTransaction::ScanPage(const KeyRange& range, std::size_t max,
+                                                          From from) {
+  const Charges before = charges();
+  auto page = Scan(range, max, from);
+  Refund({.small = charges().small - before.small, .other = charges().other - before.other});
+  return page;
+}
+
 std::size_t KvTransaction::Count(const KeyRange& range) {
   bool written = ErasesSome(range);
   for (auto at = buffer_.lower_bound(range.begin);

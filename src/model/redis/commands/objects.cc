@@ -165,8 +165,10 @@ void Objects::Remove(std::string_view key) {
   Object& object = FindMutable(key);
   if (object.type == ObjectType::kNone) return;
   Touch(key, object);
+  RefundPack(key, object);
   Erase(key, object);
   object = {};
+  object.pack.shrink_to_fit();
 }
 
 void Objects::PutString(std::string_view key, std::string value, std::uint64_t expires_at_ms) {
@@ -380,7 +382,10 @@ std::vector<KvTransaction::Entry> Objects::KeysIn(KeyRange range, std::string_vi
   if (last) range.end = std::string(prefix).append(*last) + '\0';
   const bool open = !last && range.end == PlainStrings().end;
   if (!open && range.begin >= range.end) return {};
-  return kv_.Scan(range, max);
+  auto page = kv_.ScanPage(range, max);
+  if (!kv_.large()) return page;
+  for (const auto& entry : page) kv_.Charge(sizeof entry + entry.record.size());  // KEYS keeps it
+  return page;
 }
 
 void Objects::FindDueShared(const std::string& first, const std::string& last,

@@ -231,6 +231,8 @@ class Objects final : public View {
   void WriteKeyRecord(std::string_view key, const Object& object);
   /// `now` has no deadlines if the key is removed.
   void IndexDeadline(std::string_view key, const KeyRecord& old, const KeyRecord& now);
+  /// Before a key is removed. A script may delete more packs than fit in its memory.
+  void RefundPack(std::string_view key, const Object& object);
   Identity NewIdentity(std::string_view key);
   /// FindMutable, which also gives a missing key the identity of the collection that it may become.
   Object& FindIdentified(std::string_view key);

@@ -99,7 +99,7 @@ void PackChunks::Scan(std::string_view name, ScanFrom from,
   std::size_t wanted = visit(Read(chunk));
   for (std::size_t page = 1; wanted != 0 && AnchorOf(chunk) != end; page *= 2) {
     page = std::min({page, wanted, kPageMax.value()});
-    auto entries = kv_.Scan(Beyond(chunk, from), page, from);
+    auto entries = kv_.ScanPage(Beyond(chunk, from), page, from);
     if (entries.empty()) return RefuseAsCorrupt();
     for (std::size_t i = 0; i < entries.size() && wanted != 0; ++i) {
       wanted = visit(entries[i].value);
@@ -121,7 +121,7 @@ std::string PackChunks::NameAt(std::size_t index) const {
   for (const unsigned shift : kCountShifts) {
     const KeyRange counts{ChunkCountRecord(object_.identity, shift, low),
                           ChunkCountRecord(object_.identity, shift, high) + '\0'};
-    for (const KvTransaction::Entry& entry : kv_.Scan(counts, 0)) {
+    for (const KvTransaction::Entry& entry : kv_.ScanPage(counts, 0)) {
       if (const std::size_t count = DecodeChunkCount(entry.value); index >= count) {
         index -= count;
         continue;

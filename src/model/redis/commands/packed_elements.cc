@@ -115,12 +115,13 @@ std::vector<KvTransaction::Entry> ElementRecords::ScanPacked(const KeyRange& ran
   if (max == 0) max = std::numeric_limits<std::size_t>::max();
   const PackedRange packed(owner(), range);
   const bool forwards = from == KvTransaction::From::kFirst;
-  bool first_pack = true;  // a scan of the others has charged their bytes
+  bool first_pack = true;  // the others stay charged by their scan, unless the transaction is large
   const auto take = [&](std::string_view pack) -> std::size_t {
     const std::size_t before = out.size();
     auto selected = forwards ? packed.Select(pack, max - before) : packed.Select(pack);
     packed.Take(std::move(selected.records), 0, max - before, from, out);
-    ChargeUnpacked(kv_, std::span(out).subspan(before), std::exchange(first_pack, false));
+    ChargeUnpacked(kv_, std::span(out).subspan(before),
+                   std::exchange(first_pack, false) || kv_.large());
     return (forwards ? selected.passed_end : selected.passed_begin) ? 0 : max - out.size();
   };
   if (object_.packing == Packing::kInline) {
