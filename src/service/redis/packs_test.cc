@@ -126,6 +126,20 @@ TEST_F(Packs, EntriesShareRecords) {
   EXPECT_LE(Records(), 100);
 }
 
+TEST_F(Packs, TheLogHasOnlyTheChangedBytes) {
+  FillEveryType(150);
+  Repeat(1000, "RPUSH long e{0}");
+  Repeat(1000, "XADD stream {0}-1 f v");
+  for (const char* line : {"HSET h f75 other", "HDEL h f70", "SADD s member7x", "ZINCRBY z 9 m70",
+                           "LPUSH l e", "RPOP l", "XADD x * f v", "PEXPIRE h 100000", "LPOP long",
+                           "RPUSH long e", "LSET long 500 v", "XADD stream MAXLEN 1000 * f v"}) {
+    const std::size_t before = node.proposed.size();
+    Repeat(1, line);
+    ASSERT_EQ(node.proposed.size(), before + 1) << line;
+    EXPECT_LT(node.proposed.back().size(), 250U) << line;
+  }
+}
+
 TEST_F(Packs, AFieldDeadlineUnpacksItsHash) {
   Expect("HSET h a 1 b 2 -> 2\n HPEXPIRE h 5 FIELDS 1 a -> [1]");
   EXPECT_EQ(Audit(), "");
