@@ -73,6 +73,7 @@ struct RaftJobs::LargeAttempt {
     View::Surroundings surroundings = owner.surroundings();
     surroundings.counts = nullptr;  // they follow the store, not the snapshot
     objects = std::make_shared<Objects>(records, surroundings);
+    objects->snapshot_counts = owner.counts_.Snapshot();
     owner.Prepare(*objects, store);
     KvTransaction& kv = objects->kv();
     kv.may_be_mini = false;

@@ -1,7 +1,6 @@
 #pragma once
 
 #include <algorithm>
-#include <map>
 #include <optional>
 #include <string>
 #include <string_view>
@@ -37,19 +36,6 @@ class SnapshotRecords final : public Records {
   kv::Revision revision() const override { return snapshot_.revision(); }
   bool redis_model() const override { return redis_model_; }
   const kv::RecordTotals* totals() const override { return totals_ ? &*totals_ : nullptr; }
-  const SampleIndex* IndexOf(const KeyRange& range, std::optional<std::size_t>,
-                             bool stale) const override {
-    if (stale) return nullptr;
-    SampleIndex& index = indexes_[range.begin];
-    if (!index.complete) {
-      const auto append = [&](std::string_view record, std::string_view, kv::Revision) {
-        index.Append(record.substr(range.begin.size()));
-        return true;
-      };
-      index.complete = VisitRange(range.begin, range.end, 0, append).has_value();
-    }
-    return index.complete ? &index : nullptr;
-  }
 
   /// From now on, reads the records of `owner` and its mark as `store` has them now.
   void ShowPrewritten(const kv::Store& store, const Identity& owner) {
@@ -84,7 +70,6 @@ class SnapshotRecords final : public Records {
   kv::KeyRanges prewritten_;
   const bool redis_model_;
   std::optional<kv::RecordTotals> totals_;
-  mutable std::map<std::string, SampleIndex> indexes_;
 };
 
 }  // namespace coterie::redis::ordered

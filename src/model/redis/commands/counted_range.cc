@@ -15,6 +15,7 @@ constexpr Knob kBlockRecords{"redis.rank_block", 64};
 constexpr Knob kNodeChildren{"redis.rank_fanout", 16, 2};
 /// Longer names of one block would make each change of it slow.
 constexpr std::size_t kBlockNamesBytesMax = std::size_t{32} << 10;
+constexpr std::size_t kSharedNamesBytes = 48;  // a string and its reference counts
 
 struct NamePlace {
   std::size_t index = 0;
@@ -40,6 +41,14 @@ auto ChildFor(Nodes& children, std::string_view name) {
                                         [name](const auto& child) { return child.first <= name; }));
 }
 
+/// Returns the value for a change, after copying it if it is shared, or creating it.
+template <class T>
+T& Unshared(std::shared_ptr<T>& value) {
+  if (value == nullptr) value = std::make_shared<T>();
+  if (value.use_count() > 1) value = std::make_shared<T>(*value);
+  return *value;
+}
+
 }  // namespace
 
 CountedRange::CountedRange(KeyRange range)
@@ -53,22 +62,35 @@ std::string_view CountedRange::NameOf(std::string_view record) const {
 
 void CountedRange::Seal(Node& node) const {
   if (node.names && (!keeps_names || node.names->size() > kBlockNamesBytesMax)) node.names.reset();
-  node.bytes = sizeof(Node) + node.first.size() + (node.names ? node.names->capacity() : 0);
-  if (node.children.empty()) return;
+  node.bytes = sizeof(Node) + node.first.size() +
+               (node.names ? kSharedNamesBytes + node.names->capacity() : 0);
+  if (!node.children) return;
   node.size = 0;
-  for (const Node& child : node.children) {
+  for (const Node& child : *node.children) {
     node.size += child.size;
     node.bytes += child.bytes;
   }
 }
 
+void CountedRange::SealAll(Node& node) const {
+  if (node.children) {
+    for (Node& child : Unshared(node.children)) SealAll(child);
+  }
+  Seal(node);
+}
+
+void CountedRange::DropNames() {
+  keeps_names = false;
+  SealAll(root_);
+}
+
 bool CountedRange::MustSplit(const Node& node) {
-  return node.children.size() > 2 * kNodeChildren.value() ||
+  return (node.children && node.children->size() > 2 * kNodeChildren.value()) ||
          (node.names && node.size > 2 * kBlockRecords.value());
 }
 
 void CountedRange::Append(std::string_view record) {
-  std::vector<Node>& blocks = root_.children;
+  std::vector<Node>& blocks = Unshared(root_.children);
   if (blocks.empty() || blocks.back().size == kBlockRecords.value()) {
     if (!blocks.empty()) {
       if (blocks.back().names) blocks.back().names->shrink_to_fit();
@@ -76,7 +98,7 @@ void CountedRange::Append(std::string_view record) {
       root_.bytes += blocks.back().bytes;
     }
     blocks.push_back({.first = std::string(blocks.empty() ? root_.first : NameOf(record))});
-    if (keeps_names) blocks.back().names.emplace();
+    if (keeps_names) blocks.back().names = std::make_shared<std::string>();
   }
   Node& block = blocks.back();
   ++block.size;
@@ -85,30 +107,30 @@ void CountedRange::Append(std::string_view record) {
 }
 
 void CountedRange::Finish() {
-  if (root_.children.empty()) root_.names.emplace();
-  Seal(root_.children.empty() ? root_ : root_.children.back());
+  if (!root_.children) root_.names = std::make_shared<std::string>();
+  Seal(root_.children ? root_.children->back() : root_);
   Update(root_.first, nullptr);
 }
 
-std::vector<CountedRange::Node> CountedRange::Split(Node node) const {
+std::vector<CountedRange::Node> CountedRange::Split(const Node& node) const {
   std::vector<Node> parts;
   // The last part takes the remainder, so that none is nearly empty.
   const auto starts_part = [](std::size_t index, std::size_t size, std::size_t each) {
     return index % each == 0 && (index == 0 || size - index >= each);
   };
-  for (std::size_t i = 0; i < node.children.size(); ++i) {
-    if (starts_part(i, node.children.size(), kNodeChildren.value())) {
-      parts.push_back({.first = node.children[i].first});
-    }
-    parts.back().children.push_back(std::move(node.children[i]));
+  for (std::size_t i = 0; node.children && i < node.children->size(); ++i) {
+    const Node& child = (*node.children)[i];
+    if (starts_part(i, node.children->size(), kNodeChildren.value()))
+      parts.push_back({.first = child.first});
+    Unshared(parts.back().children).push_back(child);
   }
   std::string_view rest = node.names ? std::string_view(*node.names) : std::string_view();
   for (std::size_t i = 0; const auto name = GetLengthPrefixed(rest); ++i) {
     if (starts_part(i, node.size, kBlockRecords.value())) {
-      parts.push_back({.first = std::string(i == 0 ? node.first : *name), .names = ""});
+      parts.push_back({.first = std::string(i == 0 ? node.first : *name)});
     }
     ++parts.back().size;
-    PutLengthPrefixed(*parts.back().names, *name);
+    PutLengthPrefixed(Unshared(parts.back().names), *name);
   }
   for (Node& part : parts) Seal(part);
   return parts;
@@ -116,23 +138,27 @@ std::vector<CountedRange::Node> CountedRange::Split(Node node) const {
 
 // The caller splits or seals `node`.
 void CountedRange::UpdateIn(Node& node, std::string_view name, const Change& change) {
-  if (node.children.empty()) return change(node);
-  auto child = ChildFor(node.children, name);
+  if (!node.children) return change(node);
+  std::vector<Node>& children = Unshared(node.children);
+  auto child = ChildFor(children, name);
   UpdateIn(*child, name, change);
   if (MustSplit(*child)) {
-    std::vector<Node> parts = Split(std::move(*child));
+    std::vector<Node> parts = Split(*child);
     *child = std::move(parts.front());
-    node.children.insert(child + 1, std::make_move_iterator(parts.begin() + 1),
-                         std::make_move_iterator(parts.end()));
+    children.insert(child + 1, std::make_move_iterator(parts.begin() + 1),
+                    std::make_move_iterator(parts.end()));
     return;
   }
   Seal(*child);
   if (child->size != 0) return;
-  child = node.children.erase(child);
-  if (node.children.empty()) node.size = 0;
-  if (node.children.empty() || child != node.children.begin()) return;
-  for (Node* leftmost = &node; !leftmost->children.empty();) {
-    leftmost = &leftmost->children.front();
+  child = children.erase(child);
+  if (child != children.begin()) return;
+  if (children.empty()) {
+    node.size = 0;
+    node.children.reset();
+  }
+  for (Node* leftmost = &node; leftmost->children;) {
+    leftmost = &Unshared(leftmost->children).front();
     leftmost->first = node.first;
   }
 }
@@ -141,7 +167,7 @@ void CountedRange::Update(std::string_view name, const Change& change) {
   if (change) UpdateIn(root_, name, change);
   while (MustSplit(root_)) {
     std::vector<Node> parts = Split(std::exchange(root_, {.first = root_.first}));
-    root_.children = std::move(parts);
+    Unshared(root_.children) = std::move(parts);
   }
   Seal(root_);
 }
@@ -149,11 +175,12 @@ void CountedRange::Update(std::string_view name, const Change& change) {
 void CountedRange::Insert(std::string_view record) {
   const std::string_view name = NameOf(record);
   Update(name, [this, &name](Node& block) {
-    if (block.size++ == 0) block.names.emplace();
+    if (block.size++ == 0) block.names = std::make_shared<std::string>();
     if (block.names) {
       std::string entry;
       PutLengthPrefixed(entry, name);
-      block.names->insert(FindName(*block.names, name).offset, entry);
+      std::string& names = Unshared(block.names);
+      names.insert(FindName(names, name).offset, entry);
     } else if (block.size == (2 * kBlockRecords.value()) + 1) {
       oversized_.emplace_back(name);
     }
@@ -166,7 +193,7 @@ void CountedRange::Erase(std::string_view record) {
     block.size -= std::min<std::size_t>(block.size, 1);
     if (!block.names) return;
     const NamePlace place = FindName(*block.names, name);
-    block.names->erase(place.offset, place.bytes);
+    Unshared(block.names).erase(place.offset, place.bytes);
   });
 }
 
@@ -184,7 +211,7 @@ Status CountedRange::Settle(const Scanner& scan) {
       if (scanned && found != block.size) {
         scanned = Fail(ErrorCode::kCorruptState, "a range has fewer records than were counted");
       }
-      if (scanned) block.names = std::move(names);
+      if (scanned) Unshared(block.names) = std::move(names);
     });
     COT_TRY(scanned);
   }
@@ -197,9 +224,9 @@ CountedRange::Mark CountedRange::Before(std::string_view record) const {
   const std::string_view name = NameOf(record);
   std::size_t before = 0;
   const Node* node = &root_;
-  while (!node->children.empty()) {
-    const auto child = ChildFor(node->children, name);
-    for (auto at = node->children.begin(); at != child; ++at) before += at->size;
+  while (node->children) {
+    const auto child = ChildFor(*node->children, name);
+    for (auto at = node->children->begin(); at != child; ++at) before += at->size;
     node = &*child;
   }
   if (!node->names) return {std::string(prefix) + node->first, before};
@@ -209,9 +236,9 @@ CountedRange::Mark CountedRange::Before(std::string_view record) const {
 CountedRange::Mark CountedRange::At(std::size_t n) const {
   Mark mark{.record = range_.begin.substr(0, prefix_bytes_)};
   const Node* node = &root_;
-  while (!node->children.empty()) {
-    const Node* const last = &node->children.back();
-    for (node = &node->children.front(); node != last && mark.before + node->size <= n; ++node) {
+  while (node->children) {
+    const Node* const last = &node->children->back();
+    for (node = &node->children->front(); node != last && mark.before + node->size <= n; ++node) {
       mark.before += node->size;
     }
   }

@@ -2,7 +2,8 @@
 
 #include <cstddef>
 #include <functional>
-#include <optional>
+#include <map>
+#include <memory>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -14,7 +15,8 @@ namespace coterie::redis::ordered {
 
 /// Counts the records of one large range in a B+ tree. A leaf is a block of records, of which it
 /// knows the first possible name and the number, and perhaps all names. Finding the n-th record,
-/// counting those before a name, and noting a change take logarithmic time.
+/// counting those before a name, and noting a change take logarithmic time. A copy takes constant
+/// time: it shares each node until one of the two changes it.
 class CountedRange {
  public:
   /// Some record, which need not be there, and how many come before it.
@@ -42,6 +44,8 @@ class CountedRange {
   /// Splits the blocks without names that have grown too large. Requires: `scan` finds exactly the
   /// records that are counted. After an error it can be called again.
   Status Settle(const Scanner& scan);
+  /// Frees the names, and clears `keeps_names`.
+  void DropNames();
 
   /// `record` itself if its block has names, else the start of that block.
   Mark Before(std::string_view record) const;
@@ -59,8 +63,8 @@ class CountedRange {
     std::string first = {};  // no name in it is less, and all in the nodes before it are
     std::size_t size = 0;
     std::size_t bytes = 0;
-    std::vector<Node> children = {};        // empty: it is a block
-    std::optional<std::string> names = {};  // of a block: in order, each behind its length
+    std::shared_ptr<std::vector<Node>> children = {};  // null: it is a block
+    std::shared_ptr<std::string> names = {};  // of a block: in order, each behind its length
   };
   using Change = std::function<void(Node& block)>;
 
@@ -68,9 +72,10 @@ class CountedRange {
   void Update(std::string_view name, const Change& change);
   void UpdateIn(Node& node, std::string_view name, const Change& change);
   /// Requires: an inner node, or a block with names.
-  std::vector<Node> Split(Node node) const;
+  std::vector<Node> Split(const Node& node) const;
   /// Drops the names that a block must not keep, and recomputes the node's sums.
   void Seal(Node& node) const;
+  void SealAll(Node& node) const;
   static bool MustSplit(const Node& node);
 
   const KeyRange range_;
@@ -78,5 +83,8 @@ class CountedRange {
   Node root_;
   std::vector<std::string> oversized_;  // a name in each block that Settle must split
 };
+
+/// Counts of one state of a store, by the first records of their ranges.
+using CountedRanges = std::map<std::string, CountedRange>;
 
 }  // namespace coterie::redis::ordered

@@ -28,6 +28,9 @@ struct Counts::Followed {
   /// Records that were created (true) or deleted, and are not counted yet.
   std::deque<std::pair<std::string, bool>> changes;
   Instant used{};
+  kv::Revision used_at = 0;  ///< the store's revision at that time
+  /// Set once it has dropped its names for being idle: the queries since it was last idle.
+  std::optional<std::size_t> queries_without_names;
 };
 
 bool HoldsScores(const KeyRange& range) {
@@ -55,7 +58,8 @@ void Counts::Account(Followed& range) {
   range.memory.Resize(range.counted.bytes());
   const runtime::MemoryPool& pool = *world_.memory().pool();
   range.counted.keeps_names =
-      bytes_ < kNamesBytesMax && HoldsScores(range.counted.range()) &&
+      !range.queries_without_names && bytes_ < kNamesBytesMax &&
+      HoldsScores(range.counted.range()) &&
       pool.charged(runtime::MemoryConsumer::kCatalogs) < pool.limit() / kShareOfBudget;
 }
 
@@ -124,11 +128,22 @@ const CountedRange* Counts::Find(const KeyRange& range) {
   if (found == ranges_.end() || !found->second->ready) return nullptr;
   Followed& counted = *found->second;
   counted.used = world_.Now();
-  if (hidden) return nullptr;
+  counted.used_at = of_->revision();
+  if (counted.queries_without_names) ++*counted.queries_without_names;
   const auto followed = Follow(counted);
   if (!followed) ranges_.erase(found);  // its changes were compacted, so it is counted again
   // Settle fails if it would wait for the disk. Count repeats it.
   return followed && *followed && Settle(counted) ? &counted.counted : nullptr;
+}
+
+CountedRanges Counts::Snapshot() {
+  CountedRanges copies;
+  if (store_() != of_) return copies;
+  for (const auto& [begin, range] : ranges_) {
+    const bool current = range->ready && range->changes.empty() && !range->watcher->pending();
+    if (current) copies.emplace(begin, range->counted);
+  }
+  return copies;
 }
 
 // What was there, at one revision; what changes from then on is told by the watcher.
@@ -223,9 +238,27 @@ void Counts::Forget() {
   if (ranges_.empty()) return;
   const Instant now = world_.Now();
   const bool gone = store_() != of_;
-  std::erase_if(ranges_, [&](const auto& range) {
-    return gone || (range.second->ready && now - range.second->used > kUnused);
+  std::erase_if(ranges_, [&](const auto& one) {
+    const Followed& range = *one.second;
+    if (gone || !range.ready) return gone;
+    const std::size_t size = range.counted.size();
+    const auto periods = static_cast<std::int64_t>(1 + (size / kRecordsPerUnused));
+    // By then the scans of blocks have cost more than counting again with names.
+    constexpr std::size_t kRecordsPerQuery = 16;
+    const bool busy = range.queries_without_names > size / kRecordsPerQuery;
+    // A watcher adds to the cost of every write of the store.
+    constexpr std::size_t kRecordsPerRevision = 16;
+    const bool costly =
+        std::cmp_greater(of_->revision() - range.used_at, size / kRecordsPerRevision);
+    return busy || now - range.used > kUnused * (costly ? 1 : periods);
   });
+  for (const auto& [begin, range] : ranges_) {
+    if (!range->ready || now - range->used <= kUnused || !HoldsScores(range->counted.range()))
+      continue;
+    if (std::exchange(range->queries_without_names, 0)) continue;
+    range->counted.DropNames();
+    Account(*range);
+  }
 }
 
 }  // namespace coterie::redis::ordered

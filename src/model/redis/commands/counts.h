@@ -32,7 +32,10 @@ class Counts {
  public:
   static constexpr Knob kWorthIt{"redis.counted_from", 1'000, 4};  ///< smaller ranges are looked at
   static constexpr std::size_t kRangesMax = 1024;
-  static constexpr Duration kUnused = 60s;  ///< then it is forgotten
+  /// An idle count then drops its names. Unless the store is busy, it is kept for this time for
+  /// each kRecordsPerUnused records, so rare queries of a large range do not scan it each time.
+  static constexpr Duration kUnused = 60s;
+  static constexpr std::size_t kRecordsPerUnused = 10'000;
 
   Counts(runtime::World& world, std::function<kv::Store*()> store)
       : world_(world),
@@ -42,6 +45,8 @@ class Counts {
 
   /// As the store is now; nullptr: it has to be counted first. Valid until the store changes.
   const CountedRange* Find(const KeyRange& range);
+  /// Copies of the counts that match the store as it is now.
+  CountedRanges Snapshot();
   /// Counts it, or catches up with it; Find may answer null again. It is counted on when the
   /// deadline has passed. If `searches` wants something in it, looks for that instead. Errors (not
   /// applied): kTimedOut, kNotReplica, kOverloaded.
@@ -52,8 +57,6 @@ class Counts {
   void Clear();
 
   ListSearches searches;
-  /// While commands read writes that the store has not applied yet, Find finds nothing.
-  bool hidden = false;
 
  private:
   struct Followed;

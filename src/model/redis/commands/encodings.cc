@@ -2,6 +2,7 @@
 #include <algorithm>
 #include <string>
 #include <string_view>
+#include <utility>
 
 #include "model/redis/commands/cache_state.h"
 #include "model/redis/commands/list.h"
@@ -13,11 +14,20 @@
 namespace coterie::redis::ordered {
 namespace {
 
+bool HasLongElement(Objects& objects, std::string_view key) {
+  const View::Object& object = objects.Find(key);
+  if (!object.long_values) return false;
+  return !objects.kv()
+              .ScanNames(WithPrefix(Scores(object.identity).begin + 'v'), 1,
+                         KvTransaction::From::kFirst)
+              .empty();
+}
+
 /// Whether a collection is small enough to be in one piece, and so are its elements.
 bool IsSmall(Objects& objects, std::string_view key, std::int64_t count, bool values) {
   constexpr std::int64_t kCountMax = 128;
   constexpr std::size_t kBytesMax = 64;
-  if (count > kCountMax) return false;
+  if (count > kCountMax || HasLongElement(objects, key)) return false;
   return std::ranges::all_of(objects.Elements(key), [&](const Objects::Element& element) {
     return element.first.size() <= kBytesMax && (!values || element.second.size() <= kBytesMax);
   });
@@ -33,6 +43,9 @@ bool IsOfIntegers(Objects& objects, std::string_view key, std::int64_t count) {
 
 bool IsShortList(Objects& objects, std::string_view key) {
   constexpr std::size_t kBytesMax = 8192, kBytesPerElement = 2;
+  if (std::cmp_greater(objects.Find(key).count, kBytesMax / kBytesPerElement) ||
+      HasLongElement(objects, key))
+    return false;
   std::size_t bytes = 0;
   List(objects, key).Visit(List::End::kHead, [&bytes](const List::Element& element) {
     bytes += element.value.size() + kBytesPerElement;

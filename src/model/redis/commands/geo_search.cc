@@ -9,6 +9,7 @@
 
 #include "model/redis/commands/geo.h"
 #include "model/redis/commands/objects.h"
+#include "model/redis/commands/score_pages.h"
 #include "model/redis/reply/text.h"
 
 namespace coterie::redis::ordered {
@@ -230,28 +231,35 @@ std::vector<Found> Search(const Call& call, const Request& request) {
   std::vector<Found> out;
   const std::size_t enough = request.any ? static_cast<std::size_t>(request.count) : 0;
   const Identity owner = call.objects().IdentityOf(request.key);
-  for (const auto& [first, end] : geo::Cover(request.shape)) {
-    const auto from = ScoreBound(owner, static_cast<double>(first), false);
-    const auto to = ScoreBound(owner, static_cast<double>(end), false);
-    for (auto& scored : call.objects().Scores(request.key, from, to, 0)) {
-      const geo::Point place = PlaceOf(scored.score);
-      double distance = 0;
-      if (!geo::Contains(request.shape, place, distance)) continue;
+  const auto wants_more = [&] { return enough == 0 || out.size() < enough; };
+  const auto take = [&](Scored& scored) {
+    call.objects().kv().Tick();
+    const geo::Point place = PlaceOf(scored.score);
+    double distance = 0;
+    if (geo::Contains(request.shape, place, distance)) {
       out.push_back({std::move(scored.member), scored.score, place, distance, out.size()});
-      if (out.size() == enough) return out;
     }
+    return wants_more();
+  };
+  for (const auto& [first, end] : geo::Cover(request.shape)) {
+    KeyRange box{ScoreBound(owner, static_cast<double>(first), false),
+                 ScoreBound(owner, static_cast<double>(end), false)};
+    VisitScores(call.objects(), request.key, std::move(box), enough, KvTransaction::From::kFirst,
+                take);
+    if (!wants_more()) break;
   }
   return out;
 }
 
 void Order(const Request& request, std::vector<Found>& found) {
-  if (request.sorting != Sorting::kNone) {
-    const double sign = request.sorting == Sorting::kNearest ? 1 : -1;
-    std::ranges::sort(found, {},
-                      [&](const Found& one) { return std::pair(sign * one.distance, one.index); });
+  if (request.sorting == Sorting::kNone) return;  // with a COUNT, ANY has limited the search
+  const double sign = request.sorting == Sorting::kNearest ? 1 : -1;
+  const auto order = [sign](const Found& one) { return std::pair(sign * one.distance, one.index); };
+  if (request.count != 0 && request.count < std::ssize(found)) {
+    std::ranges::nth_element(found, found.begin() + request.count, {}, order);
+    found.resize(static_cast<std::size_t>(request.count));
   }
-  const auto most = static_cast<std::size_t>(request.count);
-  if (most != 0 && found.size() > most) found.resize(most);
+  std::ranges::sort(found, {}, order);
 }
 
 void ReplyFound(const Call& call, const Request& request, const std::vector<Found>& found) {

@@ -154,7 +154,9 @@ class KvTransaction {
   struct Changes {
     std::int64_t records = 0, more = 0;
   };
-  std::optional<Changes> ChangesIn(const KeyRange& range);
+  /// Gets each record that exists only here or only in records(). It must not use the transaction.
+  using ChangeVisitor = std::function<void(std::string_view record, bool created)>;
+  std::optional<Changes> ChangesIn(const KeyRange& range, const ChangeVisitor& visit = {});
   /// From now on Scan and Count promise as well: the transaction will not commit if a record that
   /// they passed changes, goes, or comes to be among them.
   void GuardScans(bool on) { guards_scans_ = on && !in_place(); }
@@ -273,7 +275,7 @@ class KvTransaction {
   void DropWritesInPlace(const KeyRange& range);
   void EraseStoredInPlace(const KeyRange& range);
   void EndWriteInPlace();
-  Changes ChangesInPlace(const KeyRange& range);
+  Changes ChangesInPlace(const KeyRange& range, const ChangeVisitor& visit = {});
 
   kv::UndoLists* undo_ = nullptr;
   kv::ResidentRecord* last_resident_ = nullptr;  // commands come back to it

@@ -131,13 +131,17 @@ void KvTransaction::EraseStoredInPlace(const KeyRange& range) {
   EndWriteInPlace();
 }
 
-KvTransaction::Changes KvTransaction::ChangesInPlace(const KeyRange& range) {
+KvTransaction::Changes KvTransaction::ChangesInPlace(const KeyRange& range,
+                                                     const ChangeVisitor& visit) {
   const kv::UndoLists::Order& order = undo_->order();
   Changes changes;
   for (auto at = order.lower_bound(range.begin); at != order.end() && Contains(range, at->first);
        ++at) {
     ++changes.records;
-    changes.more += (at->second->live ? 1 : 0) - (at->second->record->head().live() ? 1 : 0);
+    const bool live = at->second->live;
+    if (live == at->second->record->head().live()) continue;
+    changes.more += live ? 1 : -1;
+    if (visit) visit(at->first, live);
   }
   return changes;
 }

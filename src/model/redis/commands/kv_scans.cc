@@ -151,8 +151,9 @@ std::size_t KvTransaction::Count(const KeyRange& range) {
   return static_cast<std::size_t>(std::max<std::int64_t>(count, 0));  // below 0 after a failed read
 }
 
-std::optional<KvTransaction::Changes> KvTransaction::ChangesIn(const KeyRange& range) {
-  if (in_place()) return ChangesInPlace(range);
+std::optional<KvTransaction::Changes> KvTransaction::ChangesIn(const KeyRange& range,
+                                                               const ChangeVisitor& visit) {
+  if (in_place()) return ChangesInPlace(range, visit);
   if (ErasesSome(range)) return std::nullopt;
   Changes changes;
   for (auto at = buffer_.lower_bound(range.begin);
@@ -160,7 +161,10 @@ std::optional<KvTransaction::Changes> KvTransaction::ChangesIn(const KeyRange& r
     if (!at->second.written) continue;
     const Buffered& buffered = Load(at->first);
     ++changes.records;
-    changes.more += (buffered.value ? 1 : 0) - (buffered.revision != 0 ? 1 : 0);
+    const bool live = buffered.value.has_value();
+    if (live == (buffered.revision != 0)) continue;
+    changes.more += live ? 1 : -1;
+    if (visit) visit(at->first, live);
   }
   return changes;
 }

@@ -129,7 +129,7 @@ std::vector<Objects::Touched> Objects::TakeTouched() {
 
 void Objects::Erase(std::string_view key, const Object& object) {
   ForgetString(key);
-  if (!own_counts_.empty()) own_counts_.erase(ordered::Scores(object.identity).begin);
+  ForgetOwnCounts(object.identity);
   if (HasKeyRecord(key)) {
     DropIdentity(object);
     return WriteKeyRecord(key, {});
@@ -270,6 +270,7 @@ bool Objects::Put(std::string_view key, ObjectType type, std::string_view elemen
   object.type = type;
   object.count += added ? 1 : 0;
   added ? records.Insert(element, value) : records.Replace(element, value);
+  if (added) TrackElement(object.identity, element, true);
   WriteHeader(key, object);
   return added;
 }
@@ -283,7 +284,8 @@ bool Objects::Remove(std::string_view key, std::string_view element) {
   }
   RecordsOf(key).Erase(element);
   if (object.fields_due_ms != 0) EraseDeadline(key, element);
-  --object.count;
+  TrackElement(object.identity, element, false);
+  if (--object.count == 0) ForgetOwnCounts(object.identity);
   WriteHeader(key, object);
   if (object.count == 0) object = {};
   return true;
@@ -337,7 +339,7 @@ void Objects::PutCollection(std::string_view key, const Object& object) {
   Object blank = std::exchange(made, object);
   made.identity = std::move(blank.identity);
   made.unstored = blank.unstored;
-  own_counts_.erase(ordered::Scores(made.identity).begin);  // it has not seen the caller's records
+  ForgetOwnCounts(made.identity);  // they have not seen the caller's records
   made.expires_at_ms = 0;
   WriteHeader(key, made);
   if (made.fields_due_ms != 0) WriteExpiry(key, made);

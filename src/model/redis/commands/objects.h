@@ -114,9 +114,14 @@ class Objects final : public View {
   std::int64_t Rank(std::string_view key, double score, std::string_view member);
 
   /// Records of a collection of `count` that has them in `range`: up to `max` from the `first`-th
-  /// on.
+  /// on. `tracked`: they are scores, or elements that only Put and Remove change.
   std::vector<KvTransaction::Entry> RecordsAt(const KeyRange& range, std::int64_t count,
-                                              std::int64_t first, std::int64_t max);
+                                              std::int64_t first, std::int64_t max,
+                                              bool tracked = false);
+  /// The count of a range without this transaction's changes; null: there is none.
+  const CountedRange* StoredCount(const KeyRange& range);
+  /// Of a large transaction, in place of counts(): those that the node had at its snapshot.
+  CountedRanges snapshot_counts;
   /// A range that has to be counted first (`counts.h`): what commands have answered since it was
   /// noticed is worth nothing.
   std::optional<KeyRange> uncounted;
@@ -270,9 +275,14 @@ class Objects final : public View {
   void FindDueShared(const std::string& first, const std::string& last, std::set<std::string>& due);
   std::vector<Scored> ScoredIn(std::string_view key,
                                const std::vector<KvTransaction::Entry>& entries);
-  /// A large transaction's own count of a sorted set, which includes its writes. Null: scan
-  /// instead.
+  /// A count of a tracked range that includes the transaction's writes. Null: it does not pay yet.
   const CountedRange* OwnCount(const KeyRange& range, std::int64_t count);
+  /// Null: the stored records are too many to count here.
+  std::unique_ptr<CountedRange> BuildOwnCount(const KeyRange& range, std::int64_t count);
+  /// After a record of a tracked range was created or erased.
+  void TrackRecord(const KeyRange& range, std::string_view record, bool created);
+  void TrackElement(const Identity& owner, std::string_view element, bool created);
+  void ForgetOwnCounts(const Identity& owner);
   /// Creates or erases a ScoreRecord.
   void WriteScore(const Identity& owner, const std::string& record, bool creates);
   /// Records of `range` in front of `record`.
@@ -289,8 +299,11 @@ class Objects final : public View {
   /// Stands for the strings that SetString has written without adding them to `objects_`.
   std::optional<Object> unlisted_string_;
   std::map<std::string, std::string, std::less<>> whole_strings_;  // read from their chunks
-  /// By the range's first record; null after the first query.
-  std::map<std::string, std::unique_ptr<CountedRange>> own_counts_;
+  struct TrackedRange {
+    std::size_t queries = 0;
+    std::unique_ptr<CountedRange> counted;
+  };
+  std::map<std::string, TrackedRange> own_counts_;        // by their first records
   std::pair<const std::string, Object>* last_ = nullptr;  ///< found last, and likely to be next
   std::size_t expired_fields_ = 0;                        ///< that it has removed
   std::size_t expired_bytes_ = 0;                         ///< of their names

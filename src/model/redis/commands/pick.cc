@@ -28,7 +28,7 @@ std::optional<std::string> DrawElementName(Objects& objects, std::string_view ke
   const Identity owner = objects.IdentityOf(key);
   const KeyRange range = Elements(owner);
   const bool packed = objects.Find(key).packed();
-  if (!packed && objects.counts() == nullptr) {
+  if (!objects.kv().on_store()) {
     const auto read = [&](std::optional<std::string_view> after, std::size_t max) {
       std::vector<std::string> names;
       for (auto& element : objects.Elements(key, after, max))
@@ -38,21 +38,21 @@ std::optional<std::string> DrawElementName(Objects& objects, std::string_view ke
     if (auto name = DrawByIndex(objects, range, static_cast<std::size_t>(size), read)) return name;
   } else if (!packed && std::cmp_greater_equal(size, Counts::kWorthIt.value())) {
     // Before the draw: running again only for some ranks would favor the others.
-    if (objects.counts()->Find(range) == nullptr && objects.RequestCount(range, size))
+    if (objects.StoredCount(range) == nullptr && objects.RequestCount(range, size))
       return std::nullopt;
   }
   const std::int64_t rank = objects.random().Between(0, size - 1);
-  const auto found =
-      packed ? objects.RecordsOf(key).At(range, rank, 1) : objects.RecordsAt(range, size, rank, 1);
+  const auto found = packed ? objects.RecordsOf(key).At(range, rank, 1)
+                            : objects.RecordsAt(range, size, rank, 1, /*tracked=*/true);
   if (found.empty()) return std::nullopt;
-  return std::string(ElementOf(owner, found.front().record));
+  return objects.RecordsOf(key).FullName(std::string(ElementOf(owner, found.front().record)));
 }
 
 std::int64_t CountKeyRecords(Objects& objects, const KeyRange& range) {
   const auto changes = objects.kv().ChangesIn(range);
-  if (objects.counts() == nullptr || !changes)
+  const CountedRange* const counted = objects.StoredCount(range);
+  if (!changes || (counted == nullptr && objects.counts() == nullptr))
     return static_cast<std::int64_t>(objects.kv().Count(range));
-  const CountedRange* const counted = objects.counts()->Find(range);
   if (counted == nullptr) objects.uncounted = range;
   return counted == nullptr ? 0 : static_cast<std::int64_t>(counted->size()) + changes->more;
 }
@@ -87,25 +87,28 @@ std::optional<std::string> DrawKeyByIndex(Objects& objects) {
 
 }  // namespace
 
-std::vector<Objects::Element> PickElements(Objects& objects, std::string_view key,
-                                           std::int64_t count) {
+void VisitPicked(Objects& objects, std::string_view key, std::int64_t count,
+                 const std::function<bool(const Objects::Element&)>& visit) {
   constexpr std::int64_t kRemoteDrawsMax = 32;  // on ranges, each takes round trips
   const std::int64_t size = objects.Find(key).count;
-  if (size == 0 || count == 0) return {};
-  if (PrefersSingleDraws(size, count) && !objects.Find(key).long_names &&
+  if (size == 0 || count == 0) return;
+  const auto visit_named = [&](const std::string& name) {
+    return visit({name, objects.Get(key, name).value_or("")});
+  };
+  if (PrefersSingleDraws(size, count) &&
       (objects.kv().on_store() || std::abs(count) <= kRemoteDrawsMax)) {
-    auto names = DrawEach(count, [&] { return DrawElementName(objects, key, size); });
-    if (objects.uncounted) return {};
-    if (names) {
-      std::vector<Objects::Element> picked;
-      for (std::string& name : *names) {
-        std::string value = objects.Get(key, name).value_or("");
-        picked.emplace_back(std::move(name), std::move(value));
-      }
-      return picked;
-    }
+    const auto names = DrawEach(count, [&] { return DrawElementName(objects, key, size); });
+    if (objects.uncounted) return;
+    if (names) return static_cast<void>(std::ranges::all_of(*names, visit_named));
   }
-  return Sample(objects.Elements(key), count, objects.random());
+  // Of long values, only the drawn ones are read.
+  const bool defers = objects.Find(key).long_values && count > -size;
+  VisitSample(objects.Elements(key, {}, 0, /*long_values=*/!defers), count, objects.random(),
+              [&](const Objects::Element& element) {
+                objects.kv().Tick();
+                return defers && element.second.empty() ? visit_named(element.first)
+                                                        : visit(element);
+              });
 }
 
 std::optional<std::string> PickKey(Objects& objects) {

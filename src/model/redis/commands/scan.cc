@@ -127,13 +127,16 @@ void ScanElements(const Call& call, ObjectType type, std::size_t words_each,
   const auto request = ParseScan(call, 2, scan, false);
   if (!request || !call.Accepts(call.view.Find(call[1]), type)) return;
   const auto count = static_cast<std::size_t>(request->count);
-  auto elements = call.objects().Elements(call[1], request->after, count);
+  auto elements = call.objects().Elements(call[1], request->after, count, /*long_values=*/false);
   std::optional<std::string> next;
   if (elements.size() == count) next = elements.back().first;
   std::erase_if(elements, [&](const auto& element) { return !request->Matches(element.first); });
   ReplyCursor(call, scan, *request, std::move(next));
   call.reply.Array((request->values ? words_each : 1) * elements.size());
-  for (const auto& element : elements) {
+  const bool long_values = request->values && call.view.Find(call[1]).long_values;
+  for (auto& element : elements) {
+    if (long_values && element.second.empty())
+      element.second = call.objects().Get(call[1], element.first).value_or("");
     request->values ? reply(element) : call.reply.Bulk(element.first);
   }
 }

@@ -30,15 +30,20 @@ rdb::Stream::Group GroupIn(Objects& objects, std::string_view key, const std::st
     made.name = consumer_name;
     made.seen_ms = consumer.seen_ms;
     made.active_ms = consumer.active_ms;
-    for (const auto& [id, delivery] : group.Of(consumer_name, {}, kLastStreamId, 0)) {
-      made.pending.push_back({ToRdb(id), delivery.at_ms, delivery.times});
-    }
   }
-  if (group.CountDisowned() == 0) return out;
   auto pending = group.Between({}, kLastStreamId, 0);
+  for (const auto& [id, delivery] : pending) {
+    objects.kv().Tick();
+    const auto owner = std::ranges::lower_bound(out.consumers, delivery.consumer, {},
+                                                &rdb::Stream::Consumer::name);
+    if (delivery.released != 0 || owner == out.consumers.end() || owner->name != delivery.consumer)
+      continue;
+    owner->pending.push_back({ToRdb(id), delivery.at_ms, delivery.times});
+  }
+  std::erase_if(pending, [](const auto& one) { return one.second.released == 0; });
   std::ranges::sort(pending, {}, [](const auto& one) { return one.second.released; });
   for (const auto& [id, delivery] : pending) {
-    if (delivery.released != 0) out.released.push_back({ToRdb(id), 0, delivery.times});
+    out.released.push_back({ToRdb(id), 0, delivery.times});
   }
   return out;
 }

@@ -19,12 +19,16 @@ void SPop(const Call& call) {
     return call.reply.Error("ERR value is out of range, must be positive");
   }
   if (!IsSet(call, call[1])) return;
-  const auto picks = PickElements(call.objects(), call[1], *count);
+  std::vector<std::string> picks;
+  VisitPicked(call.objects(), call[1], *count, [&picks](const Objects::Element& element) {
+    picks.push_back(element.first);
+    return true;
+  });
   if (!one) call.reply.Set(picks.size());
   if (one && picks.empty()) return call.reply.Null();
   for (const auto& pick : picks) {
-    call.reply.Bulk(pick.first);
-    call.objects().Remove(call[1], pick.first);
+    call.reply.Bulk(pick);
+    call.objects().Remove(call[1], pick);
   }
 }
 

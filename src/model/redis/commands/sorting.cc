@@ -54,6 +54,17 @@ std::optional<Request> Parse(const Call& call) {
   return request;
 }
 
+/// The rows that LIMIT leaves.
+struct SortWindow {
+  std::int64_t start = 0, count = 0;
+};
+
+SortWindow WindowOf(const Request& request, std::int64_t size) {
+  const std::int64_t start = std::clamp<std::int64_t>(request.start, 0, size);
+  const std::int64_t rest = size - start;
+  return {start, request.count < 0 ? rest : std::min(request.count, rest)};
+}
+
 /// What the key, or with "->" the field, that the pattern names for `element` holds.
 std::optional<std::string> ValueByPattern(const Call& call, std::string_view pattern,
                                           const std::string& element) {
@@ -112,6 +123,25 @@ std::vector<Row> Load(const Call& call, const View::Object& object) {
   return rows;
 }
 
+/// The window of a list or a sorted set in its own order.
+std::vector<Row> LoadWindow(const Call& call, const Request& request, const View::Object& object) {
+  const auto [start, count] = WindowOf(request, object.count);
+  const std::int64_t first = request.descending ? object.count - start - count : start;
+  std::vector<Row> rows;
+  if (count == 0) return rows;
+  if (object.type == ObjectType::kList) {
+    for (auto& element : List(call.objects(), call[1]).From(first, count)) {
+      rows.push_back({.element = std::move(element.value)});
+    }
+  } else {
+    for (auto& scored : call.objects().ScoresAt(call[1], first, count)) {
+      rows.push_back({.element = std::move(scored.member)});
+    }
+  }
+  if (request.descending) std::ranges::reverse(rows);
+  return rows;
+}
+
 /// As strtod reads it, up to a NUL; nullopt: it is no number.
 std::optional<double> WeightOf(const std::string& text) {
   char* end = nullptr;
@@ -121,7 +151,7 @@ std::optional<double> WeightOf(const std::string& text) {
   return weight;
 }
 
-/// False: something to sort by is no number.
+/// Leaves only the window. False: something to sort by is no number.
 bool Sort(const Call& call, const Request& request, bool alphabetic, bool by_key,
           std::vector<Row>& rows) {
   bool numbers = true;
@@ -137,24 +167,21 @@ bool Sort(const Call& call, const Request& request, bool alphabetic, bool by_key
       row.weight = weight.value_or(0);
     }
   }
-  std::ranges::sort(rows, [&](const Row& a, const Row& b) {
+  const auto less = [&](const Row& a, const Row& b) {
     const Row& low = request.descending ? b : a;
     const Row& high = request.descending ? a : b;
     // What has nothing to sort by is before all others.
     if (alphabetic) return low.by != high.by ? low.by < high.by : a.index < b.index;
     if (low.weight != high.weight) return low.weight < high.weight;
     return low.element != high.element ? low.element < high.element : a.index < b.index;
-  });
-  return numbers;
-}
-
-void Cut(const Request& request, std::vector<Row>& rows) {
-  const std::int64_t size = std::ssize(rows);
-  const std::int64_t start = std::clamp<std::int64_t>(request.start, 0, size);
-  const std::int64_t rest = size - start;
-  const std::int64_t count = request.count < 0 ? rest : std::min(request.count, rest);
+  };
+  const auto [start, count] = WindowOf(request, std::ssize(rows));
+  std::ranges::nth_element(rows, rows.begin() + start + count, less);
   rows.erase(rows.begin() + start + count, rows.end());
+  if (start > 0) std::ranges::nth_element(rows, rows.begin() + start, less);
   rows.erase(rows.begin(), rows.begin() + start);
+  std::ranges::sort(rows, less);
+  return numbers;
 }
 
 void SortKey(const Call& call) {
@@ -165,17 +192,15 @@ void SortKey(const Call& call) {
   if (!set && object.type != ObjectType::kList && !call.Accepts(object, ObjectType::kSortedSet)) {
     return;
   }
-  std::vector<Row> rows = Load(call, object);
+  std::vector<Row> rows =
+      request->unsorted() && !set ? LoadWindow(call, *request, object) : Load(call, object);
   if (!request->unsorted()) {
     if (!Sort(call, *request, request->alphabetic, request->by.has_value(), rows)) {
       return call.reply.Error("ERR One or more scores can't be converted into double");
     }
   } else if (set) {
     Sort(call, *request, true, false, rows);  // it has no order of its own
-  } else if (request->descending) {
-    std::ranges::reverse(rows);
   }
-  Cut(*request, rows);
   std::vector<std::optional<std::string>> out;
   for (Row& row : rows) {
     for (const std::string_view get : request->gets) out.push_back(LookUp(call, get, row.element));

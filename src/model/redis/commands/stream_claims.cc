@@ -171,8 +171,8 @@ StreamGroup::Pending Select(const Call& call, const StreamGroup& group, const Pe
   StreamGroup::Pending out;
   const auto wanted = static_cast<std::size_t>(std::max<std::int64_t>(query.count, 0));
   std::optional<StreamId> from = query.range.first;
-  while (from && out.size() < wanted) {
-    const std::size_t max = query.idle_ms == 0 ? wanted : kPage.value();
+  for (std::size_t max = wanted; from && out.size() < wanted;
+       max = std::min(2 * max, kPage.value())) {
     auto page = query.consumer ? group.Of(*query.consumer, *from, query.range.last, max)
                                : group.Between(*from, query.range.last, max);
     from = page.size() < max ? std::nullopt : Next(page.back().first);
@@ -369,7 +369,13 @@ void XAutoClaim(const Call& call) {
   std::size_t left = std::min(*count, may_be_large ? kLargeCountMax : kSmallCountMax);
   const std::size_t looks_max = left * kLooksPerEntry;
   const Stream stream(call.objects(), call[1]);
-  const auto pending = group->Between(*start, kLastStreamId, looks_max + 1);
+  auto pending = group->Between(*start, kLastStreamId, left + 1);
+  const auto stays = [&claim](const auto& one) {
+    return claim.idle_ms != 0 && claim.at_ms - one.second.at_ms < claim.idle_ms;
+  };
+  if (pending.size() > left && std::ranges::any_of(pending, stays)) {
+    pending = group->Between(*start, kLastStreamId, looks_max + 1);
+  }
   call.reply.Array(3);
   const std::size_t begin = call.reply.out().size();
   std::size_t taken = 0, looks = 0;

@@ -13,6 +13,11 @@ using Delivery = StreamGroup::Delivery;
 
 /// Pages in which a consumer's entries are looked for among those of others.
 constexpr Knob kPage{"redis.pending_page", 256};
+/// A consumer that keeps up has all its IDs in its own record, which is written anyway.
+constexpr Knob kListedIdsMax{"redis.listed_pending", 16};
+constexpr std::size_t kListedIdBytes = 16;
+/// Precedes the listed IDs in a consumer's record.
+constexpr char kListedMark = 'u';
 
 /// Set in the stored time of an entry without a consumer, whose other bits are Delivery::released.
 constexpr std::uint64_t kReleasedBit = std::uint64_t{1} << 63;
@@ -45,7 +50,27 @@ StreamGroup::Consumer DecodeConsumer(std::string_view bytes) {
   if (!pending) return {};
   // Version 10 neither writes nor reads the third number. Its time of last sight means the same.
   const std::uint64_t active_ms = GetVarint(bytes).value_or(*seen_ms + 1) - 1;
-  return {static_cast<std::int64_t>(*seen_ms), *pending, static_cast<std::int64_t>(active_ms)};
+  StreamGroup::Consumer consumer{static_cast<std::int64_t>(*seen_ms), *pending,
+                                 static_cast<std::int64_t>(active_ms)};
+  if (bytes.starts_with(kListedMark)) consumer.listed = bytes.substr(1);
+  return consumer;
+}
+
+/// False: the list is full.
+bool ListId(std::string& listed, StreamId id) {
+  if (listed.size() >= kListedIdsMax.value() * kListedIdBytes) return false;
+  listed += EncodeStreamId(id);
+  return true;
+}
+
+/// False: it is not listed.
+bool UnlistId(std::string& listed, StreamId id) {
+  for (std::size_t at = 0; at < listed.size(); at += kListedIdBytes) {
+    if (DecodeStreamId(std::string_view(listed).substr(at, kListedIdBytes)) != id) continue;
+    listed.erase(at, kListedIdBytes);
+    return true;
+  }
+  return false;
 }
 
 std::string_view Behind(const KeyRange& range, std::string_view record) {
@@ -92,6 +117,7 @@ void StreamGroup::Destroy() {
   kv_.Erase(GroupRecord(owner_, name_));
   kv_.Erase(ordered::Consumers(owner_, name_));
   kv_.Erase(ordered::Pending(owner_, name_));
+  if (indexes_owners_) kv_.Erase(WithPrefix(Prefix('u')));
   if (claim_state().ordered) kv_.Erase(WithPrefix(Prefix('o')));
   if (kv_.Get(Prefix('x'))) kv_.Erase(Prefix('x'));
 }
@@ -107,6 +133,12 @@ std::string StreamGroup::OrderRecord(StreamId id, const Delivery& delivery) cons
   return Prefix('o') +
          EncodePosition(delivery.released != 0 ? delivery.released : kReleasedBit | at_ms) +
          EncodeStreamId(id);
+}
+
+std::string StreamGroup::OwnerRecord(std::string_view consumer, StreamId id) const {
+  std::string record = Prefix('u');
+  PutLengthPrefixed(record, consumer);
+  return record + EncodeStreamId(id);
 }
 
 StreamGroup::ClaimState StreamGroup::claim_state() const {
@@ -146,6 +178,7 @@ void StreamGroup::Put(std::string_view consumer, const Consumer& state) {
   PutVarint(bytes, static_cast<std::uint64_t>(state.seen_ms));
   PutVarint(bytes, state.pending);
   PutVarint(bytes, static_cast<std::uint64_t>(state.active_ms) + 1);
+  if (state.listed) bytes.append(1, kListedMark).append(*state.listed);
   kv_.Put(ConsumerRecord(owner_, name_, consumer), std::move(bytes));
 }
 
@@ -161,9 +194,9 @@ bool StreamGroup::See(std::string_view consumer, std::int64_t now_ms, bool activ
   return !found;
 }
 
-void StreamGroup::Count(const Delivery& delivery, std::int64_t more) {
-  const auto add = [more](std::uint64_t& count) {
-    if (more > 0 || count > 0) count += static_cast<std::uint64_t>(more);
+void StreamGroup::Assign(StreamId id, const Delivery& delivery, bool adds) {
+  const auto add = [adds](std::uint64_t& count) {
+    count = adds ? count + 1 : count - std::min<std::uint64_t>(count, 1);
   };
   if (delivery.released != 0) {
     ClaimState state = claim_state();
@@ -173,16 +206,22 @@ void StreamGroup::Count(const Delivery& delivery, std::int64_t more) {
   }
   auto found = Find(delivery.consumer);
   if (!found) return;
+  if (indexes_owners_ && found->pending == 0) found->listed.emplace();
   add(found->pending);
+  if (found->listed && !(adds ? ListId(*found->listed, id) : UnlistId(*found->listed, id))) {
+    const std::string record = OwnerRecord(delivery.consumer, id);
+    adds ? kv_.PutNew(record, "") : kv_.Erase(record);
+  }
   Put(delivery.consumer, *found);
 }
 
 std::uint64_t StreamGroup::Remove(std::string_view consumer) {
-  const auto found = Find(consumer);
+  auto found = Find(consumer);
   if (!found) return 0;
   for (const auto& [id, delivery] : Of(consumer, {}, kLastStreamId, 0)) {
     kv_.Erase(PendingRecord(owner_, name_, id));
     if (claim_state().ordered) kv_.Erase(OrderRecord(id, delivery));
+    if (found->listed && !UnlistId(*found->listed, id)) kv_.Erase(OwnerRecord(consumer, id));
   }
   kv_.Erase(ConsumerRecord(owner_, name_, consumer));
   return found->pending;
@@ -207,12 +246,36 @@ StreamGroup::Pending StreamGroup::Between(StreamId first, StreamId last, std::si
   return out;
 }
 
+// The index changes only together with the consumer's record, so that record's guard covers it.
+StreamGroup::Pending StreamGroup::IndexedOf(std::string_view consumer, std::string_view listed,
+                                            StreamId first, StreamId last, std::size_t max) const {
+  std::vector<StreamId> ids;
+  const auto take = [&](std::string_view encoded) {
+    const auto id = DecodeStreamId(encoded);
+    if (id && *id >= first && *id <= last) ids.insert(std::ranges::upper_bound(ids, *id), *id);
+  };
+  const KeyRange range{OwnerRecord(consumer, first), OwnerRecord(consumer, last) + '\0'};
+  for (const auto& entry : kv_.Scan(range, max)) {
+    kv_.Tick();
+    take(std::string_view(entry.record).substr(range.begin.size() - kListedIdBytes));
+  }
+  for (std::size_t at = 0; at < listed.size(); at += kListedIdBytes)
+    take(listed.substr(at, kListedIdBytes));
+  ids.resize(std::min(ids.size(), max));
+  Pending out;
+  for (const StreamId id : ids) {
+    if (auto delivery = Find(id)) out.emplace_back(id, std::move(*delivery));
+  }
+  return out;
+}
+
 StreamGroup::Pending StreamGroup::Of(std::string_view consumer, StreamId first, StreamId last,
                                      std::size_t max) const {
   Pending out;
   const auto found = Find(consumer);
   const std::size_t all = found ? found->pending : 0;
   const std::size_t wanted = max == 0 ? all : std::min(all, max);
+  if (wanted > 0 && found->listed) return IndexedOf(consumer, *found->listed, first, last, wanted);
   for (std::optional<StreamId> from = first; from && out.size() < wanted;) {
     auto page = Between(*from, last, kPage.value());
     from = page.size() < kPage.value() ? std::nullopt : Next(page.back().first);
@@ -235,8 +298,8 @@ std::optional<StreamId> StreamGroup::LastPending() const {
 void StreamGroup::Deliver(StreamId id, const Delivery& delivery) {
   const auto before = Find(id);
   if (!before || before->consumer != delivery.consumer || before->released != delivery.released) {
-    if (before) Count(*before, -1);
-    Count(delivery, 1);
+    if (before) Assign(id, *before, false);
+    Assign(id, delivery, true);
   }
   kv_.Put(PendingRecord(owner_, name_, id), Encode(delivery));
   if (!claim_state().ordered) return;
@@ -249,7 +312,7 @@ bool StreamGroup::Release(StreamId id) {
   if (!before) return false;
   kv_.Erase(PendingRecord(owner_, name_, id));
   if (claim_state().ordered) kv_.Erase(OrderRecord(id, *before));
-  Count(*before, -1);
+  Assign(id, *before, false);
   return true;
 }
 

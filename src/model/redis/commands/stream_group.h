@@ -31,6 +31,9 @@ class StreamGroup {
     std::int64_t seen_ms = 0;
     std::uint64_t pending = 0;
     std::int64_t active_ms = kNever;  ///< when it was last given an entry
+    /// The encoded IDs of a few of its pending entries, in any order. Each of the others has an
+    /// OwnerRecord. nullopt: its entries are not indexed.
+    std::optional<std::string> listed = {};
   };
   struct Delivery {
     std::string consumer;
@@ -43,7 +46,10 @@ class StreamGroup {
 
   /// Of the stream at `key`, with that name. What it refers to outlives it.
   StreamGroup(Objects& objects, std::string_view key, std::string_view name)
-      : kv_(objects.kv()), owner_(objects.IdentityOf(key)), name_(name) {}
+      : kv_(objects.kv()),
+        owner_(objects.IdentityOf(key)),
+        name_(name),
+        indexes_owners_(objects.HasKeyRecord(key) && objects.Find(key).packed()) {}
   /// Those of a stream, by name.
   static std::vector<std::string> NamesOf(Objects& objects, std::string_view key);
 
@@ -68,7 +74,7 @@ class StreamGroup {
   using Pending = std::vector<std::pair<StreamId, Delivery>>;
   /// Up to `max` (0: all) from `first` to `last` that are not acknowledged.
   Pending Between(StreamId first, StreamId last, std::size_t max) const;
-  /// The same of one consumer. It looks at what others have, too, until it has seen all of its own.
+  /// The same of one consumer. Without an index, it passes the entries of other consumers too.
   Pending Of(std::string_view consumer, StreamId first, StreamId last, std::size_t max) const;
   /// The greatest id that is not acknowledged.
   std::optional<StreamId> LastPending() const;
@@ -95,17 +101,24 @@ class StreamGroup {
   std::vector<KvTransaction::Entry> Scan(
       const KeyRange& range, std::size_t max,
       KvTransaction::From from = KvTransaction::From::kFirst) const;
-  /// Adds to the number of entries of the delivery's consumer, or to that of released ones.
-  void Count(const Delivery& delivery, std::int64_t more);
+  /// Adds an entry to those of the delivery's consumer or to the released ones, or removes it.
+  void Assign(StreamId id, const Delivery& delivery, bool adds);
+  /// Of, for a consumer with an index. Requires: `max` > 0.
+  Pending IndexedOf(std::string_view consumer, std::string_view listed, StreamId first,
+                    StreamId last, std::size_t max) const;
   ClaimState claim_state() const;
   void SetClaimState(const ClaimState& state);
   /// What the records of this group of one kind begin with.
   std::string Prefix(char kind) const;
   std::string OrderRecord(StreamId id, const Delivery& delivery) const;
+  std::string OwnerRecord(std::string_view consumer, StreamId id) const;
 
   KvTransaction& kv_;
   const Identity owner_;
   const std::string_view name_;
+  /// Whether a consumer without pending entries gets an index. Version 11 would not maintain it,
+  /// and never gets a packed stream.
+  const bool indexes_owners_;
 };
 
 /// One more delivery. XNACK FATAL sets the highest count, which stays.

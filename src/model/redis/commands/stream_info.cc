@@ -47,9 +47,9 @@ void ReplyLag(Reply& reply, const View::Object& stream, const StreamGroup::State
   reply.Integer(added - read);
 }
 
-std::uint64_t PendingOf(const StreamGroup& group) {
+std::uint64_t PendingOf(const StreamGroup& group, const auto& consumers) {
   std::uint64_t pending = group.CountDisowned();
-  for (const auto& [name, consumer] : group.Consumers()) pending += consumer.pending;
+  for (const auto& [name, consumer] : consumers) pending += consumer.pending;
   return pending;
 }
 
@@ -60,11 +60,12 @@ void ReplyGroups(const Call& call, const View::Object& stream) {
   for (const std::string& name : names) {
     const StreamGroup group(call.objects(), call[2], name);
     const auto state = group.state().value_or(StreamGroup::State{});
+    const auto consumers = group.Consumers();
     reply.Map(6);
     reply.Bulk("name");
     reply.Bulk(name);
-    Number(reply, "consumers", std::ssize(group.Consumers()));
-    Number(reply, "pending", static_cast<std::int64_t>(PendingOf(group)));
+    Number(reply, "consumers", std::ssize(consumers));
+    Number(reply, "pending", static_cast<std::int64_t>(PendingOf(group, consumers)));
     Id(reply, "last-delivered-id", state.last);
     NumberOrNull(reply, "entries-read", state.read);
     ReplyLag(reply, stream, state);
@@ -117,16 +118,16 @@ void ReplyFullGroups(const Call& call, const View::Object& stream, std::size_t c
   for (const std::string& name : names) {
     const StreamGroup group(call.objects(), call[2], name);
     const auto state = group.state().value_or(StreamGroup::State{});
+    const auto consumers = group.Consumers();
     reply.Map(8);
     reply.Bulk("name");
     reply.Bulk(name);
     Id(reply, "last-delivered-id", state.last);
     NumberOrNull(reply, "entries-read", state.read);
     ReplyLag(reply, stream, state);
-    Number(reply, "pel-count", static_cast<std::int64_t>(PendingOf(group)));
+    Number(reply, "pel-count", static_cast<std::int64_t>(PendingOf(group, consumers)));
     Number(reply, "nacked-count", static_cast<std::int64_t>(group.CountDisowned()));
     ReplyPending(call, group, std::nullopt, count);
-    const auto consumers = group.Consumers();
     reply.Bulk("consumers");
     reply.Array(consumers.size());
     for (const auto& [consumer_name, consumer] : consumers) {

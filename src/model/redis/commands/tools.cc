@@ -23,10 +23,14 @@ std::int64_t BytesOfElements(Objects& objects, std::string_view key, const View:
   constexpr std::int64_t kSamplesMax = 100'000;
   if (object.packing == Packing::kInline) return std::ssize(object.pack);
   if (samples == 0 || samples > kSamplesMax) samples = kSamplesMax;
-  const auto elements = objects.Elements(key, {}, static_cast<std::size_t>(samples));
+  const auto elements =
+      objects.Elements(key, {}, static_cast<std::size_t>(samples), /*long_values=*/false);
   if (elements.empty()) return 0;
   std::int64_t bytes = 0;
   for (const auto& [name, value] : elements) {
+    if (object.long_values && value.empty()) {
+      bytes += static_cast<std::int64_t>(objects.RecordsOf(key).Length(name).value_or(0));
+    }
     if (object.packed()) {  // with its share of a chunk's record
       const std::size_t packed = PackedBytes(name, value);
       const auto sharing = std::max<std::size_t>(kPackBytesMax.value() / packed, 1);

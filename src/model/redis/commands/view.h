@@ -105,6 +105,7 @@ class View : public KeyView {
   bool HasMember(std::string_view key, std::string_view member) final;
   std::optional<double> ScoreOf(std::string_view key, std::string_view member) final;
   void Visit(std::string_view key, ObjectType type, const Visitor& visit) final;
+  void VisitNames(std::string_view key, ObjectType type, const Visitor& visit) final;
   void VisitDrawn(std::string_view key, ObjectType type, std::int64_t count,
                   const Visitor& visit) final;
   std::int64_t RankOf(std::string_view key, const Scored& member, bool reversed) final;

@@ -10,24 +10,28 @@
 #include "model/redis/commands/pick.h"
 #include "model/redis/commands/view.h"
 #include "model/redis/reply/text.h"
-#include "model/redis/types/sampling.h"
 
 namespace coterie::redis::ordered {
 namespace {
-
-/// More draws with repetitions than this are made without copying what is drawn.
-constexpr Knob kCopiedDrawsMax{"redis.copied_draws", 32};
 
 bool VisitOne(const Objects::Element& element, ObjectType type, const KeyView::Visitor& visit) {
   const auto& [name, value] = element;
   return visit({name, value, type == ObjectType::kSortedSet ? DecodeScore(value) : 1});
 }
 
-void VisitEach(const KvTransaction& kv, const std::vector<Objects::Element>& elements,
-               ObjectType type, const KeyView::Visitor& visit) {
-  for (const Objects::Element& element : elements) {
-    kv.Tick();
-    if (!VisitOne(element, type, visit)) return;
+void VisitEach(Objects& objects, std::string_view key, ObjectType type, bool long_values,
+               const KeyView::Visitor& visit) {
+  constexpr Knob kVisitedPage{"redis.visit_page", 512};
+  // On ranges, each page would take round trips.
+  const std::size_t max = objects.kv().on_store() ? kVisitedPage.value() : 0;
+  for (std::optional<std::string> after;;) {
+    std::vector<Objects::Element> page = objects.Elements(key, after, max, long_values);
+    for (const Objects::Element& element : page) {
+      objects.kv().Tick();
+      if (!VisitOne(element, type, visit)) return;
+    }
+    if (max == 0 || page.size() < max) return;
+    after = std::move(page.back().first);
   }
 }
 
@@ -84,14 +88,16 @@ std::optional<double> View::ScoreOf(std::string_view key, std::string_view membe
 }
 
 void View::Visit(std::string_view key, ObjectType type, const Visitor& visit) {
-  VisitEach(objects()->kv(), objects()->Elements(key), type, visit);
+  VisitEach(*objects(), key, type, /*long_values=*/true, visit);
+}
+
+void View::VisitNames(std::string_view key, ObjectType type, const Visitor& visit) {
+  VisitEach(*objects(), key, type, /*long_values=*/false, visit);
 }
 
 void View::VisitDrawn(std::string_view key, ObjectType type, std::int64_t count,
                       const Visitor& visit) {
-  if (count >= -static_cast<std::int64_t>(kCopiedDrawsMax.value()))
-    return VisitEach(objects()->kv(), PickElements(*objects(), key, count), type, visit);
-  VisitSample(objects()->Elements(key), count, random(),
+  VisitPicked(*objects(), key, count,
               [&](const Objects::Element& element) { return VisitOne(element, type, visit); });
 }
 

@@ -5,7 +5,9 @@
 #include <utility>
 #include <vector>
 
+#include "model/redis/commands/counts.h"
 #include "model/redis/commands/objects.h"
+#include "model/redis/commands/score_pages.h"
 #include "model/redis/commands/view.h"
 
 namespace coterie::redis::ordered {
@@ -60,7 +62,10 @@ std::optional<ScoreRecords> RecordsWithin(Objects& objects, std::string_view key
   if (range.by == SortedRange::By::kScore) {
     return BetweenScores(object.identity, range.min_score, range.max_score);
   }
-  const auto score = object.long_names ? std::nullopt : OnlyScore(objects, key);
+  // Records have only the start of a long member, which is enough to compare it with a short limit.
+  const bool long_limit =
+      std::max(range.min_bytes.bytes.size(), range.max_bytes.bytes.size()) >= kLongNameBytes;
+  const auto score = object.long_names && long_limit ? std::nullopt : OnlyScore(objects, key);
   if (!score) return std::nullopt;
   return BetweenBytes(object.identity, *score, range.min_bytes, range.max_bytes);
 }
@@ -70,6 +75,29 @@ std::size_t Needed(const SortedRange& range) {
   std::int64_t sum = 0;
   if (range.limit < 0 || __builtin_add_overflow(range.offset, range.limit, &sum)) return 0;
   return static_cast<std::size_t>(sum);
+}
+
+/// Whether ranks find the range's offset at less cost than passing the members before it.
+bool SkipsByRank(Objects& objects, std::string_view key, const SortedRange& range) {
+  if (std::cmp_less(range.offset, Counts::kWorthIt.value())) return false;
+  // Counting the set costs a scan, which only an offset of a similar size repays soon.
+  constexpr std::int64_t kScanToOffsetMax = 16;
+  const View::Object& object = objects.Find(key);
+  return objects.StoredCount(Scores(object.identity)) != nullptr ||
+         (objects.counts() != nullptr && range.offset >= object.count / kScanToOffsetMax);
+}
+
+/// The same members as a range of ranks, which may be empty.
+SortedRange AsRanks(Objects& objects, std::string_view key, const ScoreRecords& records,
+                    SortedRange range) {
+  const std::int64_t within = objects.CountScores(key, records.from, records.to);
+  const std::int64_t rest = within > range.offset ? within - range.offset : 0;
+  range.by = SortedRange::By::kRank;
+  range.limit = range.limit < 0 ? rest : std::min(range.limit, rest);
+  if (rest == 0) return range;
+  range.offset += range.reversed ? objects.CountScores(key, records.to, "")
+                                 : objects.CountScores(key, "", records.from);
+  return range;
 }
 
 }  // namespace
@@ -83,14 +111,21 @@ std::vector<Scored> View::Within(std::string_view key, const SortedRange& range)
     return found;
   }
   std::optional<ScoreRecords> records = RecordsWithin(all, key, range);
+  if (records && SkipsByRank(all, key, range)) {
+    const SortedRange ranks = AsRanks(all, key, *records, range);
+    return ranks.limit == 0 ? std::vector<Scored>() : Within(key, ranks);
+  }
   const auto side = range.reversed ? KvTransaction::From::kLast : KvTransaction::From::kFirst;
   std::vector<Scored> found;
   if (records) {
     found = all.Scores(key, std::move(records->from), std::move(records->to), Needed(range), side);
   } else {
-    found = all.Scores(key, "", "", 0, side);
-    std::erase_if(found, [&](const Scored& one) {
-      return !range.IsAboveMin(one.member, one.score) || !range.IsBelowMax(one.member, one.score);
+    const std::size_t needed = Needed(range);
+    VisitScores(all, key, {}, needed, side, [&](Scored& one) {
+      if (range.IsAboveMin(one.member, one.score) && range.IsBelowMax(one.member, one.score)) {
+        found.push_back(std::move(one));
+      }
+      return needed == 0 || found.size() < needed;
     });
   }
   found.erase(found.begin(), found.begin() + std::min(range.offset, std::ssize(found)));

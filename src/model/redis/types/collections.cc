@@ -77,7 +77,8 @@ void All(const KeyCall& call) {
       ++n;
       return !ExceedsReplyLimit(call.reply.out());
     };
-    call.keys.Visit(call[1], type, std::ref(write));
+    values ? call.keys.Visit(call[1], type, std::ref(write))
+           : call.keys.VisitNames(call[1], type, std::ref(write));
     return n;
   });
 }

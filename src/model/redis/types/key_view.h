@@ -62,6 +62,10 @@ class KeyView {
   virtual std::optional<double> ScoreOf(std::string_view key, std::string_view member) = 0;
   /// All of a hash, set or sorted set. `visit` may read.
   virtual void Visit(std::string_view key, ObjectType type, const Visitor& visit) = 0;
+  /// The same for a visitor that uses no values.
+  virtual void VisitNames(std::string_view key, ObjectType type, const Visitor& visit) {
+    Visit(key, type, visit);
+  }
   /// `count` different ones of them, drawn at random; negative: so many draws.
   virtual void VisitDrawn(std::string_view key, ObjectType type, std::int64_t count,
                           const Visitor& visit) = 0;
