@@ -9,8 +9,6 @@
 namespace coterie::door::redis {
 namespace {
 
-/// A larger request gets strings of its own, which its job can free early.
-constexpr std::size_t kPipelinedRequestBytesMax = std::size_t{16} << 10U;
 constexpr std::size_t kExpectedReplyBytesMax = std::size_t{64} << 10U;
 
 }  // namespace

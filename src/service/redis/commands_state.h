@@ -46,7 +46,6 @@ struct OrderedCommands::State {
   runtime::Task<std::vector<std::string>> Submit(const Context* context, std::string queue,
                                                  std::vector<ordered::Job> in_order);
   runtime::Task<std::string> Submit(const Context* context, std::string queue, ordered::Job job);
-  runtime::Task<void> SubmitPipeline(std::shared_ptr<Pipeline> pipeline);
   runtime::Task<Result<std::string>> CallLeader(std::string keyspace, ShardId shard, NodeId leader,
                                                 std::string request, Instant deadline);
   ordered::RangeJobs& RangesOf(const Context& context);
@@ -57,6 +56,13 @@ struct OrderedCommands::State {
   runtime::Task<Result<runtime::JobStep>> RunJobStep(std::string keyspace, ShardId shard,
                                                      JobStepOf step);
   ordered::BlockedClients& Blocked(const Context& context);
+
+  // pipeline_routing.cc
+  runtime::Task<void> RunPipeline(const std::shared_ptr<Pipeline>& pipeline);
+  runtime::Task<void> SubmitPipeline(std::shared_ptr<Pipeline> pipeline);
+  /// RunTogetherOnRaft for requests that have just reached their shard or reactor. They form a
+  /// Pipeline again if they can.
+  runtime::Task<std::vector<std::string>> RunRouted(std::vector<Request> requests);
 
   // shard_routing.cc. All require: IsUnrouted.
   runtime::Task<std::string> RunUnrouted(Context context, OwnedWords words);
@@ -89,6 +95,7 @@ struct OrderedCommands::State {
 
   runtime::World& world;
   const Parts parts;
+  PipelinePool routed_pipelines;
   ordered::Cursors cursors;
   ordered::Scripting scripting;
   std::map<std::string, std::unique_ptr<ordered::RaftJobs>> jobs;

@@ -112,7 +112,7 @@ Task<OrderedCommands::State::ReactorBatch> OrderedCommands::State::ServeReactor(
     Request& only = requests.front();
     batch.replies.push_back(co_await RunOnRaft(std::move(only.context), std::move(only.words)));
   } else {
-    batch.replies = co_await RunTogetherOnRaft(std::move(requests));
+    batch.replies = co_await RunRouted(std::move(requests));
   }
   // The client may choose a read level later, and its reactor cannot ask this replica then.
   node::KvKeyspace* const replica = ReplicaOf(name, shard);

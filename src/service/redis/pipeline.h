@@ -11,6 +11,9 @@
 
 namespace coterie::redis {
 
+/// A larger request gets strings of its own, which its job can free early.
+inline constexpr std::size_t kPipelinedRequestBytesMax = std::size_t{16} << 10U;
+
 /// Consecutive commands of one connection that share a context, and their replies. All arguments
 /// lie in one buffer and all replies in another, so a command needs no allocation of its own. The
 /// arguments are copies, because a queued write may outlive its connection.

@@ -6,6 +6,7 @@
 #include <utility>
 #include <vector>
 
+#include "model/kv/point_reads.h"
 #include "model/redis/commands/mutants.h"
 #include "model/redis/keys/key_record.h"
 #include "service/redis/cache/cache.h"
@@ -82,8 +83,8 @@ PipelineReads::SliceEnd PipelineReads::RunSlice() {
       return SliceEnd::kTimeUsed;
     }
     // The limits on a pipeline's commands and replies already bound the time of its GETs.
-    if (command.id != CommandId::kGet && jobs_.world_.BootNow() >= until)
-      return SliceEnd::kTimeUsed;
+    if (command.id == CommandId::kGet && !objects_) continue;
+    if (jobs_.world_.BootNow() >= until) return SliceEnd::kTimeUsed;
   }
 }
 
@@ -157,20 +158,14 @@ bool PipelineReads::ReplyStrings(Words keys) {
 }
 
 PipelineReads::Found PipelineReads::ReplyString(std::string_view key) {
-  if (key.empty() || key.front() == '\0') return Found::kOther;
-  Found found = Found::kAbsent;
-  const Status read = store_.VisitRange(key, "", [&](auto, std::string_view value, auto) {
-    found = ReplyRecord(value);
-    return false;
-  });
-  if (found != Found::kAbsent) return found;
-  if (!read) return Found::kOther;
-  reply_.Null();
-  return found;
-}
-
-PipelineReads::Found PipelineReads::ReplyRecord(std::string_view value) {
-  const auto record = DecodeKeyRecord(value);
+  if (!IsPlainKey(key)) return Found::kOther;
+  const auto stored = kv::ReadRecord(store_, key);
+  if (!stored) return Found::kOther;
+  if (!*stored) {
+    reply_.Null();
+    return Found::kAbsent;
+  }
+  const auto record = DecodeKeyRecord((*stored)->value);
   if (!record || !record->is_string()) return Found::kOther;
   if (record->chunk_shift != 0) return Found::kChunked;
   const bool expires = record->expires_at_ms != 0;
@@ -193,13 +188,9 @@ bool PipelineReads::HasOnlyKeyRecords() {
   cache_ = jobs_.cache().Refresh();
   if (cache_ == nullptr) return false;  // the store does not have the Redis model
   // After a failure the handler reads the record again, and reports it.
-  std::ignore = attempts_.Run([this] {
-    return store_.VisitRange(LayoutRecord(), "", [this](auto, std::string_view value, auto) {
-      const auto layout = DecodeKeyLayout(value);
-      only_key_records_ = layout && layout->complete;
-      return false;
-    });
-  });
+  const auto stored = attempts_.Run([this] { return kv::ReadRecord(store_, LayoutRecord()); });
+  const auto layout = stored && *stored ? DecodeKeyLayout((*stored)->value) : std::nullopt;
+  only_key_records_ = layout && layout->complete;
   return *only_key_records_;
 }
 

@@ -42,7 +42,6 @@ class PipelineReads {
   bool RepliesFit();
   /// Copies a string from its key record into the reply. Appends nothing for kChunked and kOther.
   Found ReplyString(std::string_view key);
-  Found ReplyRecord(std::string_view value);
   void NoteAccess(std::string_view key, Found found);
   bool HasOnlyKeyRecords();
   /// Starts the disk reads for the first keys of the next commands, so that they run in parallel.

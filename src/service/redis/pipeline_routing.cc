@@ -1,4 +1,6 @@
 // Which commands may form a Pipeline, and where one runs.
+#include <algorithm>
+#include <iterator>
 #include <memory>
 #include <utility>
 
@@ -24,6 +26,16 @@ bool RouteToOneShard(Pipeline& pipeline) {
   return true;
 }
 
+bool FitsPipeline(const Request& request) {
+  const Command& command = *request.context.command;
+  if (!OrderedCommands::MayPipeline(command) || !command.AcceptsWords(request.words.size())) {
+    return false;
+  }
+  std::size_t bytes = 0;
+  for (const std::string& word : request.words) bytes += sizeof(std::string_view) + word.size();
+  return bytes <= kPipelinedRequestBytesMax;
+}
+
 runtime::Task<void> LeaveUnanswered() { co_return; }
 
 }  // namespace
@@ -35,17 +47,48 @@ bool OrderedCommands::MayPipeline(const Command& command) {
 }
 
 runtime::Task<void> OrderedCommands::RunPipeline(const std::shared_ptr<Pipeline>& pipeline) {
+  return state_->RunPipeline(pipeline);
+}
+
+runtime::Task<void> OrderedCommands::State::RunPipeline(const std::shared_ptr<Pipeline>& pipeline) {
   const Context& context = pipeline->context;
   if (IsUnrouted(context) && !RouteToOneShard(*pipeline)) return LeaveUnanswered();
-  node::KvKeyspace* const replica = state_->ReplicaOf(context);
+  node::KvKeyspace* const replica = ReplicaOf(context);
   if (replica == nullptr) return LeaveUnanswered();
-  if (pipeline->may_change()) return state_->SubmitPipeline(pipeline);
-  return ordered::PipelineReads::Run(&state_->Jobs(context), replica, pipeline.get());
+  if (pipeline->may_change()) return SubmitPipeline(pipeline);
+  return ordered::PipelineReads::Run(&Jobs(context), replica, pipeline.get());
 }
 
 runtime::Task<void> OrderedCommands::State::SubmitPipeline(std::shared_ptr<Pipeline> pipeline) {
   const kv::Revision revision = co_await Jobs(pipeline->context).SubmitPipeline(pipeline);
   if (pipeline->answered() > 0) NoteSubmitted(pipeline->context, revision);
+}
+
+runtime::Task<std::vector<std::string>> OrderedCommands::State::RunRouted(
+    std::vector<Request> requests) {
+  if (ReplicaOf(requests.front().context) == nullptr ||
+      !std::ranges::all_of(requests, FitsPipeline)) {
+    co_return co_await RunTogetherOnRaft(std::move(requests));
+  }
+  std::shared_ptr<Pipeline> pipeline = routed_pipelines.Acquire();
+  pipeline->context = requests.front().context;
+  std::vector<std::string_view> views;
+  for (const Request& request : requests) {
+    views.assign(request.words.begin(), request.words.end());
+    pipeline->Add(*request.context.command, views);
+  }
+  co_await RunPipeline(pipeline);
+  std::vector<std::string> replies;
+  replies.reserve(requests.size());
+  for (std::size_t i = 0; i < pipeline->answered(); ++i) replies.emplace_back(pipeline->reply(i));
+  WorkingMemory memory(world, pipeline->context.memory);
+  memory.Count(pipeline->out().size());
+  routed_pipelines.Release(std::move(pipeline));
+  requests.erase(requests.begin(), requests.begin() + std::ssize(replies));
+  if (requests.empty()) co_return replies;
+  std::vector<std::string> rest = co_await RunTogetherOnRaft(std::move(requests));
+  std::ranges::move(rest, std::back_inserter(replies));
+  co_return replies;
 }
 
 }  // namespace coterie::redis

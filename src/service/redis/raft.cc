@@ -11,6 +11,7 @@
 #include "model/redis/types/commands.h"
 #include "model/redis/types/gather.h"
 #include "service/redis/cache/cache.h"
+#include "service/redis/fair_yield.h"
 #include "service/redis/forwarded_jobs.h"
 #include "service/redis/register_view.h"
 #include "storage/nonblocking_read.h"
@@ -546,6 +547,7 @@ Task<std::vector<std::string>> RaftJobs::ReadInOrder(std::vector<Job> jobs) {
   while (replies.size() < jobs.size()) {
     if (replies.RefuseIfFull()) continue;
     const std::size_t first = replies.size();
+    if (first > 0) co_await YieldToOtherClients(&world_.executor());
     if (ReadsMuch(jobs[first])) {
       const Instant began = world_.Now();
       auto reply = co_await ReadInSteps(&jobs[first]);

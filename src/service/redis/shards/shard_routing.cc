@@ -110,7 +110,7 @@ Task<std::vector<std::string>> OrderedCommands::State::RunTogetherOnShards(
   }
   std::vector<Task<std::vector<std::string>>> runs;
   runs.reserve(by_shard.size());
-  for (auto& [shard, part] : by_shard) runs.push_back(RunTogetherOnRaft(std::move(part.requests)));
+  for (auto& [shard, part] : by_shard) runs.push_back(RunRouted(std::move(part.requests)));
   auto done = co_await All(world.executor(), std::move(runs));
   auto of_shard = done.begin();
   for (const auto& [shard, part] : by_shard) {
