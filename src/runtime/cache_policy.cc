@@ -130,7 +130,8 @@ std::vector<std::size_t> DivideCachePool(std::size_t pool_bytes,
   // A full cache shows that it needs more by filling its margin, which then grows.
   const auto with_margin = [&](const CacheDemand& cache) {
     const std::size_t margin = floor + cache.growth + (cache.use.bytes / 32);
-    return std::max(cache.use.bytes + margin, cache.use.wanted);
+    return std::max(cache.use.bytes + margin,
+                    cache.use.wanted <= pool_bytes ? cache.use.wanted : 0);
   };
   const auto working_set = [&](const CacheDemand& cache) {
     return std::min(with_margin(cache), least(cache) + cache.recent + cache.growth);

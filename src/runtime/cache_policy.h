@@ -24,6 +24,7 @@ struct CacheUse {
   /// A running total of the sizes of the entries that were found, added or changed.
   std::uint64_t touched = 0;
   /// A size above `bytes` that it could use now, as for a load. Steady growth needs no notice.
+  /// A size that the pool cannot hold is ignored.
   std::size_t wanted = 0;
 };
 

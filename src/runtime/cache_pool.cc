@@ -87,6 +87,12 @@ void ReactorCaches::Join(std::shared_ptr<CachePool> pool) {
   Start();
 }
 
+std::size_t ReactorCaches::PinnedElsewhere(CacheKind kind) const {
+  std::size_t bytes = 0;
+  for (const CacheDemand& demand : elsewhere_) bytes += demand.kind == kind ? demand.use.pinned : 0;
+  return bytes;
+}
+
 void ReactorCaches::Start() {
   if (pool_ == nullptr || shares_.empty() || armed()) return;
   world_.executor().Arm(*this, world_.Now() + kCacheReportInterval);
@@ -120,6 +126,7 @@ void ReactorCaches::Fire() {
   demands = pool_->Exchange(reactor_, std::move(demands));
   const std::vector<std::size_t> targets = DivideCachePool(pool_->bytes(), demands);
   const std::size_t floor = CacheFloor(pool_->bytes(), demands.size());
+  elsewhere_.assign(demands.begin() + std::ssize(shares_), demands.end());
   bool shrinking = false;
   for (std::size_t i = 0; i < shares_.size(); ++i) {
     shrinking = Approach(*shares_[i], targets[i], floor) || shrinking;

@@ -71,6 +71,8 @@ class ReactorCaches final : private Timer {
   const std::shared_ptr<CachePool>& pool() const { return pool_; }
   /// This reactor's caches, present and future, take their memory from `pool`.
   void Join(std::shared_ptr<CachePool> pool);
+  /// The bytes that caches of that kind have pinned on the other reactors, as last reported.
+  std::size_t PinnedElsewhere(CacheKind kind) const;
 
  private:
   friend class CacheShare;
@@ -87,6 +89,7 @@ class ReactorCaches final : private Timer {
   std::shared_ptr<CachePool> pool_;
   std::size_t reactor_ = 0;
   std::vector<CacheShare*> shares_;
+  std::vector<CacheDemand> elsewhere_;
   Instant measured_at_;
   std::shared_ptr<const Metrics::Source> source_;
 };

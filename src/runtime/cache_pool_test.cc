@@ -29,6 +29,17 @@ TEST(CachePolicy, AKindGainsNothingFromMoreReactors) {
   EXPECT_EQ(sizes.front() / kCacheMiB, 28U);
 }
 
+TEST(CachePolicy, ALoadGetsIdleMemoryOnlyIfItCanFit) {
+  const auto size_for = [](std::size_t wanted_mib) {
+    const std::vector<CacheDemand> caches{
+        {.kind = CacheKind::kRedisRecords, .use = {.wanted = wanted_mib * kCacheMiB}},
+        {.kind = CacheKind::kBlocks, .use = {.bytes = kTestPool}}};
+    return DivideCachePool(kTestPool, caches).front() / kCacheMiB;
+  };
+  EXPECT_EQ(size_for(200), 200U);
+  EXPECT_EQ(size_for(2000), 5U);
+}
+
 TEST(CachePolicy, DrawnDemandsGetThePoolAndNoMore) {
   Random random(1);
   for (int round = 0; round < 5000; ++round) {

@@ -16,6 +16,7 @@
 #include "storage/rocks_garbage.h"
 #include "storage/rocks_read_pool.h"
 #include "storage/skip_limit.h"
+#include "storage/uncached_scan.h"
 
 namespace coterie::storage {
 namespace {
@@ -62,6 +63,7 @@ struct RocksReads::Range {
     options.snapshot = snapshot;
     options.total_order_seek = true;  // prefixes are FirstVersion's alone
     options.max_skippable_internal_keys = SkipLimit::Current();
+    options.fill_cache = !UncachedScan::Active();
     options.iterate_lower_bound = &lower_slice;
     if (!upper.empty()) options.iterate_upper_bound = &upper_slice;
     it.reset(db.NewIterator(options));
@@ -217,7 +219,8 @@ void RocksReads::ForgetLater() {
 
 std::unique_ptr<Iterator> RocksReads::Iterate(std::string lower, std::string upper,
                                               const rocksdb::Snapshot* snapshot) {
-  const bool newest = snapshot == nullptr && SkipLimit::Current() == 0;  // so it can be shared
+  // Only an iterator with the usual options can be shared.
+  const bool newest = snapshot == nullptr && SkipLimit::Current() == 0 && !UncachedScan::Active();
   const bool reused = newest && range_ != nullptr && range_->upper.empty() == upper.empty();
   const bool goes_on = reused && range_->upper == upper && range_->lower <= lower;
   std::unique_ptr<Range> range = reused ? std::move(range_) : nullptr;

@@ -64,7 +64,8 @@ def the_pool_follows_the_workload():
 
         sql.once(node, "CREATE TABLE wide (id int PRIMARY KEY, filler text)")
         for first in range(0, ROWS, 4000):
-            sql.once(node, "INSERT INTO wide SELECT n, repeat('x', 1500) FROM generate_series(%s, %s) n", (first + 1, min(first + 4000, ROWS)))
+            ids = (first + 1, min(first + 4000, ROWS))
+            sql.once(node, "INSERT INTO wide SELECT n, repeat('x', 1500) FROM generate_series(%s, %s) n", ids)
         takes_the_pool(node, "blocks", scan_table, 0.65)
         # The keys do not all fit, so their blocks keep a third.
         takes_the_pool(node, "redis_records", read_keys, 0.4)

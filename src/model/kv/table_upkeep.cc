@@ -7,6 +7,7 @@
 #include "model/kv/range_reader.h"
 #include "model/kv/state.h"
 #include "model/kv/undo_list.h"
+#include "storage/uncached_scan.h"
 
 namespace coterie::kv {
 namespace {
@@ -15,6 +16,7 @@ namespace {
 Status LoadSomeRecords(StoreState& state, std::string& next, std::size_t records_max) {
   constexpr std::size_t kBytesOfRecord = 1024;
   ResidentTable& table = *state.table;
+  const storage::UncachedScan uncached;
   const auto at = state.engine->Iterate(next, layout::SpaceEnd(layout::kKeys));
   std::string scratch;
   std::size_t work = 0;

@@ -160,10 +160,12 @@ runtime::Task<void> SnapshotTransfer::Stream(NodeId to) {
 
 /// `leader`: on whose behalf; it ends when another leads.
 runtime::Task<Result<LogIndex>> SnapshotTransfer::StreamOnce(NodeId to, NodeId leader) {
+  const Term began = replica_.core_.term();
   const LogIndex requested = replica_.RequestStoredState();
   auto stored = replica_.PollStoredState(requested);
   while (stored && !stored->has_value()) {
     co_await replica_.applied_changed_.WaitUntil(replica_.world_.Now() + kTimeout);
+    if (replica_.core_.term() != began) co_return Fail(ErrorCode::kNotLeader);
     stored = replica_.PollStoredState(requested);
   }
   COT_CO_TRY(stored);
@@ -175,7 +177,6 @@ runtime::Task<Result<LogIndex>> SnapshotTransfer::StreamOnce(NodeId to, NodeId l
   std::uint64_t sequence = 0;
   const bool leads = leader == replica_.options_.raft.self;
   if (!leads) message.set_leader(leader.value);
-  const Term began = replica_.core_.term();
   Instant give_up = replica_.world_.Now() + kPatience;
   // The group has one copy less meanwhile, so the transfer does not wait for turns.
   runtime::Job job(replica_.world_,

@@ -11,7 +11,7 @@ struct GroupHost;
 /// Makes the caches that the Raft groups of one reactor share members of the node's pool.
 class GroupCaches {
  public:
-  /// The first reactor also reports what all reactors share.
+  /// `host` outlives it. The first reactor also reports what all reactors share.
   GroupCaches(const GroupHost& host, bool first_reactor);
 
  private:
