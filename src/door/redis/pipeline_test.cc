@@ -143,13 +143,16 @@ TEST_F(PipelineTest, OthersRunDuringADeepOrExpensivePipeline) {
   std::string members;
   for (int i = 0; i < 900; ++i) members += fmt::format(" member-{}", i);
   Send("SADD s" + members + "\nSADD same" + members + "\n");
+  Send("SETBIT bits 8000000 1\n");
   const auto other = Connect();
-  for (const std::string& work : {Times(2'000, "GET a\n"), Times(30, "SDIFF s same\n")}) {
+  for (const std::string& work :
+       {Times(2'000, "GET a\n"), Times(30, "SDIFF s same\n"), Times(30, "BITCOUNT bits\n"),
+        Times(30, "EVAL 'for i = 1, 300000 do end' 0\n"), Times(30, "INCR n\nBITCOUNT bits\n")}) {
     Send("SET a 1\n");
     client->Post("GET a\n" + work + "GET a\n");
     EXPECT_EQ(other->Ask("SET a 2"), "+OK");
     EXPECT_TRUE(client->input().starts_with("$1\r\n1\r\n"));
-    EXPECT_TRUE(client->input().ends_with("$1\r\n2\r\n"));
+    EXPECT_TRUE(client->input().ends_with("$1\r\n2\r\n")) << work.substr(0, 20);
   }
 }
 

@@ -89,6 +89,13 @@ std::optional<BitRange> ParseRange(const Call& call, std::size_t at, std::size_t
   return BitRange{first * unit, (last + 1) * unit};
 }
 
+/// Bytes that the transaction has read before still take time, so they help to end its batch.
+void CountScannedBytes(const Call& call, std::size_t bytes) {
+  constexpr std::size_t kScannedBytesPerRecord = 1024;
+  if (Objects* const objects = call.view.objects())
+    objects->kv().AddWork(bytes / kScannedBytesPerRecord);
+}
+
 /// Calls `visit` for successive parts of a range of words[1], until it returns false. It gets the
 /// part's bytes, the range within them, and the offset of their first bit.
 template <class Visit>
@@ -100,6 +107,7 @@ void ForParts(const Call& call, BitRange range, Visit visit) {
     const std::int64_t end = std::min(range.end, base + (8 * bytes));
     const std::string part = call.view.PartOf(call[1], static_cast<std::size_t>(base / 8),
                                               static_cast<std::size_t>((end - base + 7) / 8));
+    CountScannedBytes(call, part.size());
     if (!visit(part, BitRange{range.first - base, end - base}, base)) return;
     range.first = end;
   }
@@ -208,6 +216,7 @@ void CombineBlock(const Call& call, const BitOperation& operation, std::size_t o
     call.objects().kv().Tick();
     std::string part = call.view.PartOf(key, offset, block.size());
     part.resize(block.size());
+    CountScannedBytes(call, part.size());
     for (std::size_t i = 0; i < block.size(); ++i) {
       const auto byte = static_cast<unsigned char>(part[i]);
       OtherBits& bits = others[i];

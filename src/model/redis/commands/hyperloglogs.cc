@@ -5,7 +5,7 @@
 #include <string>
 #include <utility>
 
-#include "model/redis/commands/view.h"
+#include "model/redis/commands/objects.h"
 #include "model/redis/reply/text.h"
 #include "model/redis/types/sparse_hyperloglog.h"
 
@@ -41,11 +41,13 @@ void PfAdd(const Call& call) {
 
 /// The registers of all keys from words[1] on, joined; nullptr with the error written.
 std::unique_ptr<HllRanks> JoinAll(const Call& call, bool& dense) {
+  constexpr std::size_t kRecordsPerJoin = 16;  // by the time that it takes
   auto ranks = std::make_unique<HllRanks>();
   for (const std::string_view key : call.words.subspan(1)) {
     const View::Object& object = call.view.Find(key);
     if (!IsOne(call, key)) return nullptr;
     if (object.type == ObjectType::kNone) continue;
+    if (Objects* const objects = call.view.objects()) objects->kv().AddWork(kRecordsPerJoin);
     dense = dense || hll::EncodingOf(call.view.BytesOf(key)) == hll::Encoding::kDense;
     if (!hll::Join(*ranks, call.view.BytesOf(key))) return Corrupt(call), nullptr;
   }
