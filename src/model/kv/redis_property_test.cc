@@ -493,6 +493,7 @@ class RedisModelRun {
     for (int i = 0; i < 10; ++i) COT_TRY(CompareReads());
     COT_TRY(Require(engine_.gets + engine_.steps == reads, "a read of the engine"));
     store_.reset();
+    memory_->resident()->Resize(0);
     const runtime::CacheUse use = memory_->resident()->use();
     if (use.bytes != 0 || use.pinned != 0) return Fail(ErrorCode::kCorruptState, "memory is left");
     return Ok();

@@ -1,11 +1,31 @@
 #include "model/kv/resident_memory.h"
 
 #include <algorithm>
+#include <atomic>
 #include <utility>
 
 #include "model/kv/resident_table.h"
 
 namespace coterie::kv {
+
+ResidentMemory::~ResidentMemory() {
+  for (const auto& table : retired_) table->memory_ = nullptr;
+}
+
+void ResidentMemory::Retire(std::shared_ptr<ResidentTable> table) {
+  std::erase(tables_, table.get());
+  table->Retire();
+  retired_.push_back(std::move(table));
+}
+
+bool ResidentMemory::FreeRetired(std::size_t records_max) {
+  const auto unread =
+      std::ranges::find_if(retired_, [](const auto& table) { return table.use_count() == 1; });
+  if (unread == retired_.end()) return false;
+  std::atomic_thread_fence(std::memory_order_acquire);  // an ingestion's thread may have held it
+  if (!(*unread)->FreeSome(records_max)) retired_.erase(unread);
+  return true;
+}
 
 runtime::CacheUse ResidentMemory::use() const {
   std::size_t wanted = 0;
@@ -17,7 +37,9 @@ runtime::CacheUse ResidentMemory::use() const {
 }
 
 void ResidentMemory::Resize(std::size_t capacity) {
+  constexpr std::size_t kFreedRecords = 8192;
   capacity_ = capacity;
+  FreeRetired(kFreedRecords);
   Trim();
 }
 
@@ -25,10 +47,11 @@ void ResidentMemory::Resize(std::size_t capacity) {
 void ResidentMemory::Trim() {
   constexpr int kStepsOfVictim = 256;
   const auto rank = [](const ResidentTable* table) {
-    return std::pair(table->retired() && table->records() > 0,
-                     table->bytes() - table->dirty_bytes());
+    return table->bytes() - table->dirty_bytes();
   };
   while (bytes_ > capacity_) {
+    if (FreeRetired(kStepsOfVictim)) continue;
+    if (tables_.empty()) return;
     ResidentTable* const victim = *std::ranges::max_element(tables_, {}, rank);
     int steps = 0;
     while (steps < kStepsOfVictim && bytes_ > capacity_ && victim->EvictOne()) ++steps;

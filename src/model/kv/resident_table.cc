@@ -98,9 +98,9 @@ class ResidentTable::Accounted {
   const Record& record_;
 };
 
-ResidentTable::ResidentTable(std::shared_ptr<ResidentMemory> memory, Revision revision,
-                             bool none_stored, runtime::Notification& incomplete)
-    : memory_(std::move(memory)),
+ResidentTable::ResidentTable(ResidentMemory& memory, Revision revision, bool none_stored,
+                             runtime::Notification& incomplete)
+    : memory_(&memory),
       incomplete_(incomplete),
       index_(std::make_unique<Index>()),
       has_all_keys_(none_stored),
@@ -109,29 +109,20 @@ ResidentTable::ResidentTable(std::shared_ptr<ResidentMemory> memory, Revision re
   memory_->tables_.push_back(this);
 }
 
-ResidentTable::~ResidentTable() {
-  Detach();
-  FreeSome(SIZE_MAX);
-}
-
-void ResidentTable::Detach() {
-  if (memory_ == nullptr) return;
-  Retire();
-  memory_->bytes_ -= bytes_;
-  std::erase(memory_->tables_, this);
-  memory_.reset();
-}
+ResidentTable::~ResidentTable() { FreeSome(SIZE_MAX); }
 
 void ResidentTable::Retire() {
   index_.reset();
-  live_.clear();
-  deleted_.clear();
-  wanted_bytes = 0;
   memory_->dirty_bytes_ -= std::exchange(dirty_bytes_, 0);
 }
 
 bool ResidentTable::FreeSome(std::size_t records_max) {
   COT_ASSERT(retired());
+  // Erasing by position compares no keys, so it does not matter that some are freed already.
+  for (Order* const order : {&live_, &deleted_}) {
+    const auto count = static_cast<std::ptrdiff_t>(std::min(records_max, order->size()));
+    order->erase(order->begin(), std::next(order->begin(), count));
+  }
   for (ResidentLinks* const list : {&absent_, &clean_, &checkpointed_, &dirty_}) {
     for (ResidentLinks* at = list->next; at != list; --records_max) {
       if (records_max == 0) return true;
@@ -366,10 +357,6 @@ bool ResidentTable::EvictAbsent() {
 
 bool ResidentTable::EvictOne() {
   constexpr int kSparedMax = 32;
-  if (retired() && records_ > 0) {
-    FreeSome(1);
-    return true;
-  }
   for (int passed = 0; passed < 2 * kSparedMax && !clean_.empty(); ++passed) {
     auto& record = static_cast<Record&>(*clean_.next);
     if (record.draft == nullptr && (record.laps_ == 0 || passed >= kSparedMax)) {

@@ -117,13 +117,12 @@ class ResidentTable {
   static const Record& RecordOf(absl::string_view key);
 
   /// `none_stored`: the engine has no records. `incomplete` is notified when complete() ends.
-  ResidentTable(std::shared_ptr<ResidentMemory> memory, Revision revision, bool none_stored,
+  ResidentTable(ResidentMemory& memory, Revision revision, bool none_stored,
                 runtime::Notification& incomplete);
+  /// Requires: it was given to ResidentMemory::Retire.
   ~ResidentTable();
   ResidentTable(const ResidentTable&) = delete;
   ResidentTable& operator=(const ResidentTable&) = delete;
-  /// It no longer counts in its memory. It may then only be destroyed, on any thread.
-  void Detach();
 
   /// Counts as a use. Null: it is not in memory.
   Record* Find(std::string_view key);
@@ -184,11 +183,6 @@ class ResidentTable {
   bool EvictOne();
   /// Drops records that only say that a key is absent. Not within a read or an Apply.
   void TrimAbsent();
-  /// Nothing reads the table any more.
-  void Retire();
-  bool retired() const { return index_ == nullptr; }
-  /// Frees records of a retired table. False: none is left.
-  bool FreeSome(std::size_t records_max);
 
   std::size_t bytes() const { return bytes_; }
   std::size_t records() const { return records_; }
@@ -211,8 +205,12 @@ class ResidentTable {
   void Free(Record& record);
   void Evict(Record& record);
   bool EvictAbsent();
+  void Retire();
+  bool retired() const { return index_ == nullptr; }
+  /// Frees records of a retired table. False: none is left.
+  bool FreeSome(std::size_t records_max);
 
-  std::shared_ptr<ResidentMemory> memory_;  // null: detached
+  ResidentMemory* memory_;  // null: an ingestion has outlived it
   runtime::Notification& incomplete_;
   std::unique_ptr<Index> index_;
   Order live_;

@@ -112,10 +112,9 @@ struct StoreState {
   runtime::Notification checkpoint_due;
   std::shared_ptr<ResidentTable> table;  ///< hides what the Engine has of the same records
   std::list<ClearedRecords> cleared;     ///< the oldest first
-  std::vector<std::shared_ptr<ResidentTable>> retired;  ///< to be freed in steps
-  Revision cleared_at = 0;       ///< the last clear since the store was loaded
-  UndoLists* undo = nullptr;     ///< of the leader, while it has drafts in `table`
-  bool resident_format = false;  ///< see UseResidentFormat
+  Revision cleared_at = 0;               ///< the last clear since the store was loaded
+  UndoLists* undo = nullptr;             ///< of the leader, while it has drafts in `table`
+  bool resident_format = false;          ///< see UseResidentFormat
   StoredForms forms;
   LogIndex checkpoint_requested;
   std::string read_value;  ///< what ReadRecord has returned, unless that was resident

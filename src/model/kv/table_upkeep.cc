@@ -56,32 +56,20 @@ Result<TableWork> LoadTable(StoreState& state, std::size_t records_max) {
   return TableWork::kMore;
 }
 
-void RetireTable(StoreState& state, std::shared_ptr<ResidentTable> table) {
-  table->Retire();
-  state.retired.push_back(std::move(table));
-}
-
 }  // namespace
 
 StoreState::~StoreState() {
   if (undo != nullptr) undo->Detach();
-  // An ingestion may hold any of them for longer, on another thread.
-  if (table != nullptr) table->Detach();
-  for (const ClearedRecords& old : cleared) old.table->Detach();
-  for (const auto& old : retired) old->Detach();
+  ReleaseCleared(*this, /*pinned_too=*/true);
+  if (table != nullptr) resident_memory().Retire(std::move(table));
 }
 
 void ReplaceTable(StoreState& state, Revision revision, bool none_stored) {
-  if (state.ingesting()) {
-    state.table->Detach();
-  } else if (state.table != nullptr) {
-    RetireTable(state, std::move(state.table));
-  }
+  if (state.table != nullptr) state.resident_memory().Retire(std::exchange(state.table, nullptr));
   state.checkpoint.reset();
-  state.table = nullptr;
   if (state.redis_model()) {
-    state.table = std::make_shared<ResidentTable>(state.cache.memory()->resident(), revision,
-                                                  none_stored, state.table_work);
+    state.table = std::make_shared<ResidentTable>(state.resident_memory(), revision, none_stored,
+                                                  state.table_work);
   }
   state.table_work.NotifyAll();
 }
@@ -91,7 +79,7 @@ void ReleaseCleared(StoreState& state, bool pinned_too) {
     const auto pin = state.read_at.lower_bound(old.from);
     if (!pinned_too && pin != state.read_at.end() && *pin < old.until) return false;
     state.purged_bytes += old.bytes;
-    RetireTable(state, std::move(old.table));
+    state.resident_memory().Retire(std::move(old.table));
     return true;
   });
 }
@@ -105,13 +93,7 @@ Result<TableWork> TendTable(Store& store, std::size_t records_max) {
   StoreState& state = RangeReader::StateOf(store);
   ReleaseCleared(state, /*pinned_too=*/false);
   TrimTable(state);
-  if (!state.retired.empty()) {
-    if (!state.retired.back()->FreeSome(4 * records_max)) {
-      state.retired.back()->Detach();
-      state.retired.pop_back();
-    }
-    return TableWork::kMore;
-  }
+  if (state.resident_memory().FreeRetired(4 * records_max)) return TableWork::kMore;
   if (state.table == nullptr) return TableWork::kNone;
   COT_ASSIGN(const TableWork work, LoadTable(state, records_max));
   return std::max(work, state.cleared.empty() ? TableWork::kNone : TableWork::kLater);
