@@ -4,7 +4,7 @@
 An operation whose cost is constant may take twice as much at the larger size, plus a little. A linear one may take 200 times as much."""
 
 from demo_cluster import DemoCluster, claim, main, wait_for
-from resources.workloads import CONSTANT, Node, modules, named
+from resources.workloads import CONSTANT, Cost, Node, modules, named
 
 FACTOR = 100
 # Background work can only add to a count, so the lowest of several rounds is the operation's own.
@@ -14,22 +14,22 @@ SLACK = (20, 1000)  # reads, bytes
 cluster = DemoCluster(1, options=["--production-defaults"])
 
 
-def counts(node):
+def counts(node, written=Cost.written):
     samples = node.metrics()
     return (samples.get("coterie_engine_reads_total", 0) + samples.get("coterie_engine_skipped_total", 0),
-            samples.get("coterie_engine_written_bytes_total", 0))
+            samples.get(written, 0))
 
 
 def measure(node, cost, size, lowest):
-    before = counts(node)
+    before = counts(node, cost.written)
     for _ in range(REPEATS):
         cost.run(node, size)
-    now = [round((after - first) / REPEATS) for first, after in zip(before, counts(node), strict=True)]
+    now = [round((after - first) / REPEATS) for first, after in zip(before, counts(node, cost.written), strict=True)]
     return [min(pair) for pair in zip(lowest or now, now, strict=True)]
 
 
 def grows_as_documented(cost, small, large):
-    # Redis data that is still in memory costs no engine read, and may be written back between the two sizes.
+    # Data that is still in memory costs no engine read, and may be written back between the two sizes.
     small = [small[0] if cost.reads == CONSTANT else max(small[0], cost.size), small[1]]
     return all(at_large <= at_small * (2 if growth == CONSTANT else 2 * FACTOR) + slack
                for growth, at_small, at_large, slack in zip((cost.reads, cost.writes), small, large, SLACK, strict=True))

@@ -6,7 +6,7 @@ import os
 import socket
 
 from claims import claim
-from resources.workloads import LINEAR, Cost, Greedy, Steady
+from resources.workloads import Cost, Greedy, Steady
 
 PORT = 6379
 MB = 1_000_000
@@ -143,7 +143,11 @@ GREEDY = [
 
 
 class Command(Cost):
-    """`setup` and `commands` take a key and the size. `check` takes the last reply and the size."""
+    """`setup` and `commands` take a key and the size. `check` takes the last reply and the size.
+
+    Resident records cost no engine read, however many a command reads; node_redis_costs_test counts those."""
+
+    written = "coterie_wal_bytes_total"  # the engine gets them only at a checkpoint
 
     def __init__(self, name, setup, commands, check, **attributes):
         self.name, self.setup, self.commands, self.check = name, setup, commands, check
@@ -188,7 +192,7 @@ COSTS = [
             lambda key, _: [("GET", key)], lambda reply, size: reply == str(size)),
     Command("HSET and HGET; size: fields", fields,
             lambda key, _: [("HSET", key, "field7", "new"), ("HGET", key, "field7")], lambda reply, _: reply == "new"),
-    Command("HGETALL; size: fields", fields, lambda key, _: [("HGETALL", key)], lambda reply, size: len(reply) == 2 * size, reads=LINEAR),
+    Command("HGETALL; size: fields", fields, lambda key, _: [("HGETALL", key)], lambda reply, size: len(reply) == 2 * size),
     Command("RPUSH and LPOP; size: elements", lambda key, size: [("RPUSH", key, "job")] * size,
             lambda key, _: [("RPUSH", key, "job"), ("LPOP", key)], lambda reply, _: reply == "job"),
     Command("RPUSH, LPOP and LRANGE; size: earlier pops", queue_history,

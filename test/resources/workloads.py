@@ -68,6 +68,7 @@ class Cost:
     name = ""  # "HGET of one field; size: fields of the hash"
     size = 50
     reads = writes = CONSTANT  # how each may grow, by the peer's documentation
+    written = "coterie_engine_written_bytes_total"  # the metric that counts its writes
 
     def prepare(self, node, size):
         """Stores the data, under names that contain the size."""

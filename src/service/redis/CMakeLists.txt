@@ -17,10 +17,12 @@ coterie_test(node_redis_effects_test SOURCES effects_test.cc in_place_test.cc pi
 
 coterie_test(node_redis_test
   SOURCES any_words_test.cc batch_test.cc blocked_clients_test.cc collections_test.cc following_test.cc functions_test.cc
-          history_test.cc key_records_test.cc lists_test.cc other_database_test.cc packs_test.cc paxos_test.cc ranks_test.cc scripting_test.cc streams_test.cc
+          history_test.cc key_records_test.cc lists_test.cc other_database_test.cc packs_test.cc paxos_test.cc scripting_test.cc
           shards/shards_test.cc strings_test.cc transaction_test.cc
   DEPS coterie_node_redis coterie_net coterie_placement coterie_storage)
 coterie_test(node_redis_large_test SOURCES large_operations_test.cc
+  DEPS coterie_node_redis coterie_net coterie_placement coterie_storage)
+coterie_test(node_redis_costs_test SOURCES command_costs_test.cc ranks_test.cc streams_test.cc
   DEPS coterie_node_redis coterie_net coterie_placement coterie_storage)
 set(memory_ranges ${CMAKE_SOURCE_DIR}/src/sql/testing/memory_ranges.cc)
 coterie_test(node_redis_peer_test SOURCES peer_test.cc redis8_test.cc scripts_peer_test.cc ${memory_ranges}

@@ -136,6 +136,36 @@ TEST_P(ModelRanks, AreFoundInCollectionsThatTheSameScriptHasBuilt) {
   EXPECT_EQ(ReplyText::Of(Raw(*self, {"EVAL", script, "0"})), R"([1499 "1101" "1102" 2])");
 }
 
+TEST_P(ModelRanks, SkipLargeOffsets) {
+  OwnedWords add = {"ZADD", "z"};
+  for (int i = 0; i < 4000; ++i) add.insert(add.end(), {std::to_string(i), std::to_string(i)});
+  Raw(*self, add);
+  Expect(R"(ZRANGEBYSCORE z (10 3000 LIMIT 2000 2 -> ["2011" "2012"]
+            ZREVRANGEBYSCORE z (3000 10 LIMIT 2000 2 -> ["999" "998"]
+            ZRANGEBYSCORE z 10 2011 LIMIT 2000 -1 -> ["2010" "2011"]
+            ZREVRANGEBYSCORE z 2010 10 LIMIT 2000 9 -> ["10"]
+            ZRANGEBYSCORE z 10 2009 LIMIT 2000 9 -> []
+            ZRANGEBYSCORE z 3000 10 LIMIT 2000 9 -> []
+            ZRANGEBYSCORE z -inf +inf LIMIT 9223372036854775807 9 -> []
+            SORT z BY nosort DESC LIMIT 2000 2 -> ["1999" "1998"]
+            SORT z DESC LIMIT 3998 9 -> ["1" "0"])");
+}
+
+TEST_P(ModelRanks, DrawsFollowTheWritesOfTheirScript) {
+  if (GetParam() == KeyModel::kShared) UseVersion(10);
+  OwnedWords add = {"SADD", "s"};
+  for (int i = 1; i <= 2000; ++i) add.push_back(std::to_string(i));
+  Raw(*self, add);
+  const char* const script = R"(
+      local sum = 0
+      for i = 1, 2500 do
+        if i <= 500 then redis.call('SADD', 's', 2000 + i) end
+        sum = sum + redis.call('SPOP', 's')
+      end
+      return sum)";
+  EXPECT_EQ(Raw(*self, {"EVAL", script, "0"}), ":3126250\r\n");
+}
+
 TEST_P(ModelRanks, CountMembersBetweenBytes) {
   OwnedWords add = {"ZADD", "z"};
   for (int i = 10'000; i < 14'000; ++i) add.insert(add.end(), {"0", std::to_string(i)});

@@ -47,6 +47,36 @@ TEST_F(GroupsTest, AcknowledgingDoesNotMeetAdding) {
   EXPECT_EQ(Do("XPENDING s g"), "[0 (nil) (nil) (nil array)]");
 }
 
+TEST_P(ModelGroups, EachConsumerHasItsPartOfThePendingEntries) {
+  const char* const check = R"(
+      for _, name in ipairs({'c0', 'c1', 'c2'}) do
+        local own, found = redis.call('XPENDING', 's', 'g', ARGV[1], '+', 30, name), 0
+        for _, entry in ipairs(redis.call('XPENDING', 's', 'g', ARGV[1], '+', 999)) do
+          if entry[2] == name and found < 30 then
+            found = found + 1
+            if own[found][1] ~= entry[1] then return name end
+          end
+        end
+        if found ~= #own then return name end
+      end
+      return 1)";
+  for (int i = 1; i <= 150; ++i) Do(fmt::format("XADD s {} f v", i));
+  Random random(7);
+  for (int step = 0; step < 300; ++step) {
+    if (step % 100 == 0) Expect("XGROUP DESTROY s g -> ...\n XGROUP CREATE s g 0 -> OK");
+    const char* const lines[] = {"XREADGROUP GROUP g c{0} COUNT 25 STREAMS s >",
+                                 "XAUTOCLAIM s g c{0} 0 {1} COUNT 20",
+                                 "XCLAIM s g c{0} 0 {1} FORCE",
+                                 "XACK s g {1}",
+                                 "XNACK s g FAIL IDS 1 {1}",
+                                 "XGROUP SETID s g {1}",
+                                 "XGROUP DELCONSUMER s g c{0}"};
+    const std::uint64_t consumer = random.Below(3), id = random.Below(150);
+    Do(fmt::format(fmt::runtime(lines[random.Below(std::size(lines))]), consumer, id));
+    ASSERT_EQ(Raw(*self, {"EVAL", check, "0", std::to_string(id)}), ":1\r\n") << step;
+  }
+}
+
 // A delivery and an acknowledgement cost the same in a long stream as in a short one, and so does
 // an entry at its end.
 TEST_P(ModelGroups, CostWhatTheyTouch) {

@@ -3,6 +3,7 @@
 #include <gtest/gtest.h>
 
 #include <algorithm>
+#include <optional>
 #include <set>
 #include <string>
 
@@ -44,6 +45,7 @@ TEST(CountedRanges, CountAsASetDoes) {
       static_cast<void>(std::all_of(names.lower_bound(begin), names.end(), visit));
       return Ok();
     };
+    std::optional<std::pair<CountedRange, Names>> copy;  // which later changes must not reach
     for (int step = 0; step < 9000 && !HasFailure(); ++step) {
       if (step % 2000 == 1999) counted.keeps_names = !counted.keeps_names;
       const std::string name = draw();
@@ -56,6 +58,9 @@ TEST(CountedRanges, CountAsASetDoes) {
       if (step % 50 != 0) continue;
       ASSERT_TRUE(counted.Settle(scan));
       ExpectSameRanks(counted, names, draw());
+      if (copy) ExpectSameRanks(copy->first, copy->second, draw());
+      if (step % 700 == 0) copy.emplace(counted, names);
+      if (step == 2500) counted.DropNames();
     }
   }
   knob_seed = 0;
