@@ -269,6 +269,8 @@ void KvTransaction::Write(std::string_view record, Buffered& buffered,
   bytes_ += value ? value->size() : 0;
   buffered.written = true;
   buffered.value = std::move(value);
+  if (puts_ && buffered.value) puts_->emplace(buffer_.find(record)->first, &buffered);
+  if (puts_ && !buffered.value) puts_->erase(record);
 }
 
 void KvTransaction::Put(std::string_view record, std::string value) {
@@ -324,6 +326,7 @@ void KvTransaction::DropWrites(const KeyRange& range) {
     Buffered& buffered = at->second;
     if (buffered.written) {
       for (auto& known : unwritten_from_) known.clear();
+      if (puts_) puts_->erase(at->first);
       --writes_;
       bytes_ -=
           at->first.size() + kWriteOverheadBytes + (buffered.value ? buffered.value->size() : 0);

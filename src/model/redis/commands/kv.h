@@ -243,6 +243,8 @@ class KvTransaction {
                               bool values);
   /// Fails the transaction unless the record has those bytes.
   bool CheckSplice(const std::optional<Found>& found, std::size_t offset, std::size_t erased);
+  void IndexPuts();
+  bool Wrote(std::string_view record) const;
   void Note(Status read);
   Buffered& At(std::string_view record);
   Buffered& Load(std::string_view record);
@@ -293,6 +295,9 @@ class KvTransaction {
   /// By From, and by the bound at which a scan starts: the bound at which it may start instead,
   /// because this transaction has written all stored records between the two.
   std::array<std::map<std::string, std::string>, 2> unwritten_from_;
+  /// The puts in buffer_, once there have been many scans. They then pass no reads and deletions.
+  std::optional<std::map<std::string_view, const Buffered*>> puts_;
+  std::size_t scans_ = 0;
   kv::KeyRanges erased_;
   std::size_t writes_ = 0;
   std::size_t bytes_ = 0;

@@ -3,6 +3,7 @@
 #include <iterator>
 #include <utility>
 
+#include "base/knob.h"
 #include "model/kv/undo_list.h"
 #include "model/redis/commands/kv.h"
 #include "model/redis/commands/mutants.h"
@@ -60,10 +61,12 @@ class KvTransaction::Written {
 
  private:
   static bool IsWrite(const Buffered& buffered) { return buffered.written; }
+  static bool IsWrite(const Buffered*) { return true; }
   static bool IsWrite(const kv::Draft*) { return true; }
   static const std::string* PutBy(const Buffered& buffered) {
     return buffered.written && buffered.value ? &*buffered.value : nullptr;
   }
+  static const std::string* PutBy(const Buffered* buffered) { return PutBy(*buffered); }
   static const std::string* PutBy(const kv::Draft* draft) {
     return draft->live ? &draft->value : nullptr;
   }
@@ -89,8 +92,25 @@ std::vector<std::string> KvTransaction::ScanNames(const KeyRange& range, std::si
 
 std::vector<KvTransaction::Entry> KvTransaction::ScanEntries(const KeyRange& range, std::size_t max,
                                                              From from, bool values) {
-  return in_place() ? ScanWith(undo_->order(), range, max, from, values)
-                    : ScanWith(buffer_, range, max, from, values);
+  constexpr Knob kScansWithoutIndex{"redis.scans_without_index", 256};
+  if (in_place()) return ScanWith(undo_->order(), range, max, from, values);
+  if (!puts_ && ++scans_ > kScansWithoutIndex.value()) IndexPuts();
+  return puts_ ? ScanWith(*puts_, range, max, from, values)
+               : ScanWith(buffer_, range, max, from, values);
+}
+
+void KvTransaction::IndexPuts() {
+  decltype(puts_)::value_type puts;
+  for (const auto& [record, buffered] : buffer_) {
+    Tick();
+    if (buffered.written && buffered.value) puts.emplace_hint(puts.end(), record, &buffered);
+  }
+  puts_ = std::move(puts);
+}
+
+bool KvTransaction::Wrote(std::string_view record) const {
+  const auto found = buffer_.find(record);
+  return found != buffer_.end() && found->second.written;
 }
 
 template <class Map>
@@ -102,7 +122,7 @@ std::vector<KvTransaction::Entry> KvTransaction::ScanWith(const Map& writes, con
   // Otherwise each pop of a batch would step over all that it and the batches in flight have
   // popped.
   const bool forwards = from == From::kFirst;
-  const bool resumes = max != 0 && !guards_scans_ && on_store();
+  const bool resumes = !guards_scans_ && on_store();
   auto& known = unwritten_from_[forwards ? 0 : 1];
   const std::string& start = forwards ? range.begin : range.end;
   KeyRange rest = range;
@@ -111,9 +131,9 @@ std::vector<KvTransaction::Entry> KvTransaction::ScanWith(const Map& writes, con
   std::string reached;
   bool all_written = resumes;
   const auto take = [&](std::string_view record, std::string_view value) {
-    const bool overwritten = written.Take(record, max, out);
-    if (all_written) reached = record;
+    const bool overwritten = written.Take(record, max, out) || (puts_ && Wrote(record));
     all_written = all_written && overwritten;
+    if (all_written) reached = record;
     if (max != 0 && out.size() == max) return false;
     if (overwritten) return true;
     if (!values) value = {};
@@ -123,7 +143,7 @@ std::vector<KvTransaction::Entry> KvTransaction::ScanWith(const Map& writes, con
     return max == 0 || out.size() < max;
   };
   if (!ErasesAll(range) && (IsOpen(rest) || rest.begin < rest.end)) Pass(rest, from, max, take);
-  if (!reached.empty() && changed()) known[start] = forwards ? reached : reached + '\0';
+  if (!reached.empty()) known[start] = forwards ? reached + '\0' : reached;
   written.Take(std::nullopt, max, out);
   return out;
 }
