@@ -251,10 +251,13 @@ std::vector<Found> Search(const Call& call, const Request& request) {
   return out;
 }
 
-void Order(const Request& request, std::vector<Found>& found) {
+void Order(const Call& call, const Request& request, std::vector<Found>& found) {
   if (request.sorting == Sorting::kNone) return;  // with a COUNT, ANY has limited the search
   const double sign = request.sorting == Sorting::kNearest ? 1 : -1;
-  const auto order = [sign](const Found& one) { return std::pair(sign * one.distance, one.index); };
+  const auto order = [&call, sign](const Found& one) {
+    call.view.Tick();
+    return std::pair(sign * one.distance, one.index);
+  };
   if (request.count != 0 && request.count < std::ssize(found)) {
     std::ranges::nth_element(found, found.begin() + request.count, {}, order);
     found.resize(static_cast<std::size_t>(request.count));
@@ -280,7 +283,7 @@ void GeoSearch(const Call& call) {
   if (!request) return;
   std::vector<Found> found;
   if (request->there) found = Search(call, *request);
-  Order(*request, found);
+  Order(call, *request, found);
   if (!request->store) return ReplyFound(call, *request, found);
   call.StoreMembers(*request->store, ObjectType::kSortedSet, [&](const KeyView::MemberSink& add) {
     for (const Found& one : found) {

@@ -51,6 +51,11 @@ bool IsWorthPrewriting(std::size_t items, std::size_t bytes) {
 
 }  // namespace
 
+void Objects::Tick() {
+  constexpr unsigned kTicksPerClockRead = 32;  // which costs more than a comparison
+  if (++ticks_ % kTicksPerClockRead == 0) kv_.Tick();
+}
+
 void Objects::Hold(std::size_t bytes) {
   if (kv_.large()) kv_.Charge(bytes);  // any other is still charged for all that it has read
 }

@@ -146,7 +146,7 @@ class Objects final : public View {
   MemberPages ReadByName(std::string_view key, ObjectType type) override;
   MemberPages ReadWithin(std::string_view key, const SortedRange& range) override;
   void Hold(std::size_t bytes) override;
-  void Tick() override { kv_.Tick(); }
+  void Tick() override;
   std::optional<std::int64_t> StoreMembers(std::string_view key, ObjectType type,
                                            const MemberProducer& produce) override;
   /// Copies a collection without its deadline. False: it is small, or cannot be prewritten.
@@ -293,6 +293,7 @@ class Objects final : public View {
                                            const std::optional<std::string>& last, std::size_t max);
 
   KvTransaction kv_;
+  unsigned ticks_ = 0;
   std::optional<KeyLayout> layout_;
   std::optional<std::uint64_t> next_identity_;
   std::unordered_map<std::string, Object, KeyHash, std::equal_to<>> objects_;  // never iterated

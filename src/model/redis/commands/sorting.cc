@@ -99,10 +99,21 @@ std::optional<std::string> LookUp(const Call& call, std::string_view pattern,
 
 struct Row {
   std::string element;
-  std::optional<std::string> by;  ///< of alphabetic orders
   double weight = 0;
   std::size_t index = 0;
 };
+
+/// Appends all `pages` to `rows`. False: there are no pages.
+bool LoadPages(const Call& call, const KeyView::MemberPages& pages, std::vector<Row>& rows) {
+  if (!pages) return false;
+  for (auto page = pages(); !page.empty(); page = pages()) {
+    for (Scored& one : page) {
+      call.view.Hold(sizeof(Row) + one.member.size());
+      rows.push_back({.element = std::move(one.member)});
+    }
+  }
+  return true;
+}
 
 std::vector<Row> Load(const Call& call, const View::Object& object) {
   std::vector<Row> rows;
@@ -112,10 +123,11 @@ std::vector<Row> Load(const Call& call, const View::Object& object) {
       return true;
     });
   } else if (object.type == ObjectType::kSortedSet) {
+    if (LoadPages(call, call.view.ReadWithin(call[1], {.limit = object.count}), rows)) return rows;
     for (auto& scored : call.objects().Scores(call[1], "", "", 0)) {
       rows.push_back({.element = std::move(scored.member)});
     }
-  } else {
+  } else if (!LoadPages(call, call.view.ReadByName(call[1], ObjectType::kSet), rows)) {
     for (auto& element : call.objects().Elements(call[1])) {
       rows.push_back({.element = std::move(element.first)});
     }
@@ -155,12 +167,15 @@ std::optional<double> WeightOf(const std::string& text) {
 bool Sort(const Call& call, const Request& request, bool alphabetic, bool by_key,
           std::vector<Row>& rows) {
   bool numbers = true;
+  std::vector<std::optional<std::string>> texts;  // of ALPHA with BY, by Row::index
   for (std::size_t i = 0; i < rows.size(); ++i) {
     Row& row = rows[i];
     row.index = i;
-    const auto by = by_key ? LookUp(call, *request.by, row.element) : row.element;
+    call.view.Tick();
+    if (alphabetic && !by_key) continue;
+    auto by = by_key ? LookUp(call, *request.by, row.element) : row.element;
     if (alphabetic) {
-      row.by = by;
+      texts.push_back(std::move(by));
     } else if (by) {
       const auto weight = WeightOf(*by);
       numbers = numbers && weight;
@@ -168,10 +183,14 @@ bool Sort(const Call& call, const Request& request, bool alphabetic, bool by_key
     }
   }
   const auto less = [&](const Row& a, const Row& b) {
+    call.view.Tick();
     const Row& low = request.descending ? b : a;
     const Row& high = request.descending ? a : b;
     // What has nothing to sort by is before all others.
-    if (alphabetic) return low.by != high.by ? low.by < high.by : a.index < b.index;
+    if (alphabetic && by_key) {
+      const auto &first = texts[low.index], &second = texts[high.index];
+      return first != second ? first < second : a.index < b.index;
+    }
     if (low.weight != high.weight) return low.weight < high.weight;
     return low.element != high.element ? low.element < high.element : a.index < b.index;
   };
@@ -182,6 +201,15 @@ bool Sort(const Call& call, const Request& request, bool alphabetic, bool by_key
   rows.erase(rows.begin(), rows.begin() + start);
   std::ranges::sort(rows, less);
   return numbers;
+}
+
+void PushSorted(Objects& objects, std::string_view key, std::string_view value) {
+  KvTransaction& kv = objects.kv();
+  const std::size_t before = kv.charges().small;
+  List(objects, key).Push(List::End::kTail, value);
+  // Each use of a record is charged, but a chunk takes only the bytes that count as written.
+  const std::size_t after = kv.charges().small;
+  if (objects.Find(key).packed() && after > before) kv.Refund({.small = after - before});
 }
 
 void SortKey(const Call& call) {
@@ -201,25 +229,24 @@ void SortKey(const Call& call) {
   } else if (set) {
     Sort(call, *request, true, false, rows);  // it has no order of its own
   }
-  std::vector<std::optional<std::string>> out;
-  for (Row& row : rows) {
-    for (const std::string_view get : request->gets) out.push_back(LookUp(call, get, row.element));
-    if (request->gets.empty()) out.emplace_back(std::move(row.element));
+  // A pattern may name the destination, so all are looked up first.
+  std::vector<std::optional<std::string>> got;
+  for (const Row& row : rows) {
+    for (const std::string_view get : request->gets) got.push_back(LookUp(call, get, row.element));
   }
+  if (!request->gets.empty()) rows.clear();
   if (request->store) {
     call.view.Remove(*request->store);
-    List list(call.objects(), *request->store);
-    for (const auto& value : out) list.Push(List::End::kTail, value.value_or(""));
-    return call.reply.Integer(std::ssize(out));
+    for (const Row& row : rows) PushSorted(call.objects(), *request->store, row.element);
+    for (const auto& value : got) PushSorted(call.objects(), *request->store, value.value_or(""));
+    return call.reply.Integer(std::ssize(rows) + std::ssize(got));
   }
-  call.reply.Array(out.size());
-  for (const auto& value : out) {
-    if (value) {
-      call.reply.Bulk(*value);
-    } else {
-      call.reply.Null();
-    }
+  call.reply.Array(rows.size() + got.size());
+  for (const Row& row : rows) {
+    call.view.Tick();
+    call.reply.Bulk(row.element);
   }
+  for (const auto& value : got) value ? call.reply.Bulk(*value) : call.reply.Null();
 }
 
 }  // namespace

@@ -161,7 +161,8 @@ Task<std::string> ShardFanOut::ListKeys() {
     Status reserved =
         ExceedsReplyLimit(keys)
             ? std::unexpected(ReplyTooLarge())
-            : memory.Reserve(std::max(keys.capacity(), keys.size() / next * shards_.size()));
+            : memory.Reserve(std::max(
+                  keys.capacity(), std::min(keys.size() / next * shards_.size(), kReplyBytesMax)));
     if (memory.refused()) {
       std::string().swap(keys);
       count = next = 0;
