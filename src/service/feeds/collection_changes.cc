@@ -66,11 +66,11 @@ class ElementVersions {
     for (keys::PackReader in(stored); packed && in.Next();) elements_[in.name()].*side = in.value();
   }
 
-  /// `drops_equal`: elements were written only because they share a pack, or have left one.
-  std::vector<feed::Change> Changes(const std::string& prefix, bool drops_equal) const {
+  /// `rewritten(name)`: whether an element with equal versions counts as changed.
+  std::vector<feed::Change> Changes(const std::string& prefix, const auto& rewritten) const {
     std::vector<feed::Change> changes;
     for (const auto& [name, versions] : elements_) {
-      if (drops_equal && versions.before == versions.after) continue;
+      if (versions.before == versions.after && !rewritten(name)) continue;
       feed::Change& change = changes.emplace_back(ChangeNamed(std::string(prefix).append(name)));
       if (versions.before) change.set_before(std::string(*versions.before));
       if (versions.after) change.set_after(std::string(*versions.after));
@@ -139,7 +139,15 @@ void CollectionChanges::AddChangedElements(const std::string& key, const kv::Sto
       if (record.before) versions.Add(false, was == Packing::kChunks, name, *record.before);
       if (record.after) versions.Add(true, is == Packing::kChunks, name, *record.after);
     }
-    for (feed::Change& change : versions.Changes(shown, was != Packing::kNone)) {
+    // A pack is written with all its elements. Of a long value, only the chunks differ.
+    const auto rewritten = [&](std::string_view name) {
+      if (was != Packing::kChunks) return was == Packing::kNone;
+      std::string first_chunk = keys::OwnedPrefix('s', {}).append(after.identity) + 'v';
+      PutLengthPrefixed(first_chunk, name);
+      PutBigEndian64(first_chunk, 0);
+      return changed.contains(first_chunk);
+    };
+    for (feed::Change& change : versions.Changes(shown, rewritten)) {
       parts_.push_back({.change = std::move(change)});
     }
   }

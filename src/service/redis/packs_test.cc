@@ -140,6 +140,22 @@ TEST_F(Packs, TheLogHasOnlyTheChangedBytes) {
   }
 }
 
+TEST_F(Packs, ALargeTransactionKeepsOnlyRecentPacks) {
+  constexpr int kKeys = 1200;
+  Repeat(kKeys, "HSET h{0} number {0} filler " + std::string(3900, 'x'));
+  ordered::Cursors cursors(world.random());
+  ordered::Objects objects(node.store(), {.random = world.random(), .cursors = cursors});
+  objects.kv().on_work = [] {};
+  objects.Put("h0", ObjectType::kHash, "new", "v");
+  for (int i = 0; i < 2 * kKeys; ++i) {
+    const std::string key = fmt::format("h{}", i % kKeys);
+    ASSERT_EQ(objects.Get(key, "number"), key.substr(1));
+    if (i > kKeys) objects.Remove(key);
+  }
+  EXPECT_EQ(objects.Get("h0", "new"), "v");
+  EXPECT_LT(objects.kv().charged_bytes(), kKeys * 400U);
+}
+
 TEST_F(Packs, AFieldDeadlineUnpacksItsHash) {
   Expect("HSET h a 1 b 2 -> 2\n HPEXPIRE h 5 FIELDS 1 a -> [1]");
   EXPECT_EQ(Audit(), "");

@@ -18,7 +18,7 @@ std::optional<std::string_view> ElementRecords::Stored(std::string_view name) co
     return found ? std::optional(found->value) : std::nullopt;
   }
   // A command may look up a million names, and must come to its budget.
-  kv_.AddWork(1);
+  AddPackWork();
   kv_.Charge(name.size());
   return object_.packing == Packing::kInline ? FindPacked(object_.pack, name) : chunks().Find(name);
 }

@@ -81,6 +81,8 @@ class ElementRecords {
 
   // packed_elements.cc
   PackChunks chunks() const;
+  /// Counts a pass over a pack, which no record that is read or written shows.
+  void AddPackWork() const;
   std::vector<KvTransaction::Entry> ScanPacked(const KeyRange& range, std::size_t max,
                                                KvTransaction::From from) const;
   /// False: the element needs a record of its own.

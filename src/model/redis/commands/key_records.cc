@@ -186,15 +186,32 @@ void Objects::WriteKeyRecord(std::string_view key, const Object& object) {
   } else if (exists) {
     kv_.Put(name, KeyRecordOf(object, object.pack));
   } else {
+    if (old.packing == Packing::kInline) kv_.Unload(name);
     kv_.Erase(name);
   }
 }
 
-void Objects::RefundPack(std::string_view key, const Object& object) {
-  if (!kv_.large() || object.pack.size() <= kSmallChargeBytesMax) return;
-  const auto stored = kv_.Peek(StringRecord(key));
-  if (stored && stored->mod_revision != 0)
-    kv_.Refund({.other = std::min(object.pack.size(), kv_.charges().other)});
+// A command writes a key's record before it turns to another key, so the record has the same pack.
+void Objects::HoldPack(std::string_view key, Object& object) {
+  constexpr Knob kHeldPacksMax{"redis.held_packs", 512};
+  if (held_packs_.size() >= kHeldPacksMax.value()) {
+    for (Object* const held : std::exchange(held_packs_, {})) {
+      if (held->packing == Packing::kInline && !held->pack.empty()) {
+        held->pack_dropped = true;
+        held->pack.clear();
+      }
+      held->pack.shrink_to_fit();
+    }
+    last_ = nullptr;
+  }
+  const std::string name = StringRecord(key);
+  if (object.pack_dropped) {
+    const auto found = kv_.Peek(name);
+    object.pack = DecodeKeyRecord(found ? found->value : "").value_or(KeyRecord()).pack;
+    object.pack_dropped = false;
+  }
+  held_packs_.push_back(&object);
+  kv_.Unload(name);
 }
 
 // Transactions that start from one revision draw different numbers, so they need no shared counter.

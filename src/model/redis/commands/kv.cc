@@ -197,6 +197,16 @@ KvTransaction::Buffered& KvTransaction::Load(std::string_view record) {
   return buffered;
 }
 
+void KvTransaction::Unload(std::string_view record) {
+  const auto found = large() ? buffer_.find(record) : buffer_.end();
+  if (found == buffer_.end()) return;
+  Buffered& buffered = found->second;
+  if (buffered.written || !buffered.value || buffered.value->size() <= kSmallChargeBytesMax) return;
+  Refund({.other = std::min(buffered.value->size(), charged_bytes_)});
+  buffered.value.reset();
+  buffered.known = false;
+}
+
 void KvTransaction::Guard(Buffered& buffered, std::int64_t revision) {
   if (buffered.guard) return;  // all is read from one state
   buffered.guard = revision;

@@ -112,6 +112,9 @@ class KvTransaction {
   /// The same without the promise: for records that change only together with one that was read by
   /// Get.
   std::optional<Found> Peek(std::string_view record);
+  /// A large transaction frees and refunds its copy of a record that it has only read. The guard
+  /// stays.
+  void Unload(std::string_view record);
   void Put(std::string_view record, std::string value);
   /// The same for one that is not there, so that no replica has to look. That is taken on trust in
   /// the deadline index and under a generated identity, and checked for any other record.

@@ -39,6 +39,9 @@ View::Object& Objects::FindMutable(std::string_view key) {
     std::string owned(key);
     Object object = Load(owned, true);
     found = objects_.emplace(std::move(owned), std::move(object)).first;
+    if (kv_.large() && found->second.packing == Packing::kInline) HoldPack(key, found->second);
+  } else if (found->second.pack_dropped) {
+    HoldPack(key, found->second);
   }
   last_ = &*found;
   return found->second;
@@ -60,6 +63,7 @@ const View::Object* Objects::Loaded(std::string_view key) {
 
 void Objects::ForgetObjects() {
   objects_.clear();
+  held_packs_.clear();
   whole_strings_.clear();
   own_counts_.clear();
   last_ = nullptr;
@@ -165,10 +169,8 @@ void Objects::Remove(std::string_view key) {
   Object& object = FindMutable(key);
   if (object.type == ObjectType::kNone) return;
   Touch(key, object);
-  RefundPack(key, object);
   Erase(key, object);
   object = {};
-  object.pack.shrink_to_fit();
 }
 
 void Objects::PutString(std::string_view key, std::string value, std::uint64_t expires_at_ms) {

@@ -236,8 +236,9 @@ class Objects final : public View {
   void WriteKeyRecord(std::string_view key, const Object& object);
   /// `now` has no deadlines if the key is removed.
   void IndexDeadline(std::string_view key, const KeyRecord& old, const KeyRecord& now);
-  /// Before a key is removed. A script may delete more packs than fit in its memory.
-  void RefundPack(std::string_view key, const Object& object);
+  /// After a large transaction has found a key that is new to it, or whose pack it has dropped. It
+  /// may visit more packs than fit in its memory, so it keeps only the recent ones.
+  void HoldPack(std::string_view key, Object& object);
   Identity NewIdentity(std::string_view key);
   /// FindMutable, which also gives a missing key the identity of the collection that it may become.
   Object& FindIdentified(std::string_view key);
@@ -297,6 +298,7 @@ class Objects final : public View {
   std::optional<KeyLayout> layout_;
   std::optional<std::uint64_t> next_identity_;
   std::unordered_map<std::string, Object, KeyHash, std::equal_to<>> objects_;  // never iterated
+  std::vector<Object*> held_packs_;
   /// Stands for the strings that SetString has written without adding them to `objects_`.
   std::optional<Object> unlisted_string_;
   std::map<std::string, std::string, std::less<>> whole_strings_;  // read from their chunks

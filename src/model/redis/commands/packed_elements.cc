@@ -42,6 +42,15 @@ class PackedRange {
     return from == KvTransaction::From::kFirst ? begin_ : end_.value_or(behind_all);
   }
 
+  std::int64_t Count(std::string_view pack) const {
+    std::int64_t count = 0;
+    for (PackReader in(pack); in.Next();) {
+      const PackedRecord record = RecordAt(in);
+      count += !record.IsBefore(begin_) && (!end_ || record.IsBefore(*end_)) ? 1 : 0;
+    }
+    return count;
+  }
+
   struct Selection {
     std::vector<PackedRecord> records;  ///< in the pack's order
     bool passed_begin = false, passed_end = false;
@@ -52,8 +61,7 @@ class PackedRange {
     Selection out;
     out.records.reserve(std::min(max, kUsual));
     for (PackReader in(pack); in.Next();) {
-      const PackedRecord record = by_score_ ? PackedRecord{in.value(), in.name(), {}}
-                                            : PackedRecord{{}, in.name(), in.value()};
+      const PackedRecord record = RecordAt(in);
       if (record.IsBefore(begin_)) {
         out.passed_begin = true;
       } else if (end_ && !record.IsBefore(*end_)) {
@@ -89,6 +97,11 @@ class PackedRange {
   }
 
  private:
+  PackedRecord RecordAt(const PackReader& in) const {
+    return by_score_ ? PackedRecord{in.value(), in.name(), {}}
+                     : PackedRecord{{}, in.name(), in.value()};
+  }
+
   std::string_view prefix_;
   std::string_view begin_;
   std::optional<std::string_view> end_;
@@ -107,6 +120,12 @@ void ChargeUnpacked(KvTransaction& kv, std::span<const KvTransaction::Entry> ent
 }  // namespace
 
 PackChunks ElementRecords::chunks() const { return {kv_, object_, type() == ObjectType::kList}; }
+
+void ElementRecords::AddPackWork() const {
+  constexpr std::size_t kElementsPerRecord = 128;  // by what they cost
+  const bool whole = object_.packing == Packing::kInline;
+  kv_.AddWork(1 + (whole ? static_cast<std::size_t>(object_.count) / kElementsPerRecord : 0));
+}
 
 std::vector<KvTransaction::Entry> ElementRecords::ScanPacked(const KeyRange& range, std::size_t max,
                                                              KvTransaction::From from) const {
@@ -151,9 +170,9 @@ std::vector<KvTransaction::Entry> ElementRecords::At(const KeyRange& all, std::i
 
 std::int64_t ElementRecords::Count(const KeyRange& range) const {
   if (range.end <= range.begin) return 0;
-  kv_.AddWork(1);
+  AddPackWork();
   kv_.Charge(0);
-  return std::ssize(PackedRange(owner(), range).Select(object_.pack).records);
+  return PackedRange(owner(), range).Count(object_.pack);
 }
 
 void ElementRecords::MakeRoomFor(std::string_view name, std::string_view value) {
@@ -176,7 +195,7 @@ void ElementRecords::LeaveKeyRecord() {
 }
 
 bool ElementRecords::PutPacked(std::string_view name, std::string_view value, bool last) {
-  if (object_.packed()) kv_.AddWork(1);  // the number of written records does not show it
+  if (object_.packed()) AddPackWork();
   if (object_.packing == Packing::kInline) {
     std::string& pack = object_.pack;
     const PackSpan span = last ? PackSpan{.offset = pack.size()} : SpanOfPacked(pack, name, name);
@@ -193,7 +212,7 @@ bool ElementRecords::PutPacked(std::string_view name, std::string_view value, bo
 }
 
 void ElementRecords::ErasePacked(std::string_view first, std::string_view last) {
-  kv_.AddWork(1);
+  AddPackWork();
   if (object_.packing == Packing::kChunks) return chunks().EraseBetween(first, last);
   const PackSpan span = SpanOfPacked(object_.pack, first, last);
   object_.pack.erase(span.offset, span.bytes);

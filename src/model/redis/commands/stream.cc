@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "base/coding.h"
+#include "base/knob.h"
 
 namespace coterie::redis::ordered {
 namespace {
@@ -33,13 +34,25 @@ std::vector<StreamId> Stream::FirstIds(StreamId last, std::size_t max) const {
   std::vector<StreamId> ids;
   if (size() == 0 || state().first > last) return ids;
   const ElementRecords records = objects_.RecordsOf(key_);
-  const KeyRange range{ElementRecord(records.owner(), EncodeStreamId(state().first)),
-                       ElementRecord(records.owner(), EncodeStreamId(last)) + '\0'};
-  for (const auto& entry : records.ScanShort(range, max)) {
-    if (const auto id = DecodeStreamId(ElementOf(records.owner(), entry.record)))
-      ids.push_back(*id);
+  KeyRange range{ElementRecord(records.owner(), EncodeStreamId(state().first)),
+                 ElementRecord(records.owner(), EncodeStreamId(last)) + '\0'};
+  constexpr Knob kIdsPage{"redis.stream_ids_page", 1000};
+  KvTransaction& kv = objects_.kv();
+  for (;;) {
+    // A large transaction holds one page of values at a time.
+    const std::size_t rest = max == 0 ? kIdsPage.value() : max - ids.size();
+    const std::size_t wanted = kv.large() ? std::min(rest, kIdsPage.value()) : max;
+    const KvTransaction::Charges before = kv.charges();
+    const auto page = records.ScanShort(range, wanted);
+    for (const auto& entry : page) {
+      if (const auto id = DecodeStreamId(ElementOf(records.owner(), entry.record)))
+        ids.push_back(*id);
+    }
+    if (!kv.large() || page.size() < wanted || (max != 0 && ids.size() == max)) return ids;
+    kv.Refund({kv.charges().small - before.small, kv.charges().other - before.other});
+    kv.Charge(wanted * sizeof(StreamId));
+    range.begin = page.back().record + '\0';
   }
-  return ids;
 }
 
 void Stream::PutShorter(std::int64_t size, StreamState state) {

@@ -49,7 +49,8 @@ class View : public KeyView {
     bool long_names = false;
     bool unstored = false;  ///< this transaction has generated the identity
     Packing packing = Packing::kNone;
-    std::string pack = {};  ///< see KeyRecord
+    std::string pack = {};      ///< see KeyRecord
+    bool pack_dropped = false;  ///< by a large transaction; Find reads it again
 
     bool chunked() const { return chunk_shift != 0; }
     bool packed() const { return packing != Packing::kNone; }
