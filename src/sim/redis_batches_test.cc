@@ -137,12 +137,22 @@ class Scenario {
       journal_ = fmt::format("{}-journal{}", random_.Chance(0.5) ? 'l' : 'v', number);
       Words sentinel = {"SET", "unflushed", "yes"};
       co_await CallUntilAnswered(0, std::move(sentinel));
+      if (number == 2 && knob_seed == 0) co_await AddBallast();
       co_await RunRound(fault);
       co_await ReadOutcome();
       violation_ = history_.Check(round_);
       for (std::uint32_t i = 0; i < kNodes && violation_.empty(); ++i) co_await CompareNode(i);
       if (!violation_.empty())
         violation_ += fmt::format(" (round {}, fault {})", number, std::to_underlying(fault));
+    }
+  }
+
+  /// FLUSHDB deletes a small store record by record, and replaces a large one.
+  Task<void> AddBallast() {
+    for (int part = 0; part < 3; ++part) {
+      Words words = {"SADD", "ballast"};
+      for (int i = 0; i < 3400; ++i) words.push_back(fmt::format("{}/{}", part, i));
+      co_await CallUntilAnswered(0, std::move(words));
     }
   }
 
@@ -360,7 +370,7 @@ class Scenario {
       round_.committed.push_back(flushes_ ? flush->id : "of a FLUSHDB that was not sent");
     }
     words.front() = "DEL";
-    words.push_back(journal_);
+    words.insert(words.end(), {journal_, "ballast"});
     co_await CallUntilAnswered(node, std::move(words));
   }
 
@@ -430,6 +440,18 @@ void ExpectKilled(Mutant& selector, Mutant mutant) {
 TEST(RedisBatchesSim, ClientsSeeOnlyWhatCommits) { EXPECT_EQ(FirstViolation(2), ""); }
 TEST(RedisBatchesSimLong, ManySeeds) { EXPECT_EQ(FirstViolation(42), ""); }
 
+TEST(RedisBatchesSimLong, KillsKeepLostWrites) {
+  ExpectKilled(kv::active_mutant, kv::Mutant::kKeepLostWrites);
+}
+TEST(RedisBatchesSimLong, KillsKeepAbandonedWrites) {
+  ExpectKilled(kv::active_mutant, kv::Mutant::kKeepAbandonedWrites);
+}
+TEST(RedisBatchesSimLong, KillsReplyBeforeCommit) {
+  ExpectKilled(redis::ordered::active_mutant, redis::ordered::Mutant::kReplyBeforeCommit);
+}
+TEST(RedisBatchesSimLong, KillsReplyToUncommittedRead) {
+  ExpectKilled(redis::ordered::active_mutant, redis::ordered::Mutant::kReplyToUncommittedRead);
+}
 TEST(RedisBatchesSimLong, KillsBelieveTheLost) {
   ExpectKilled(redis::ordered::active_mutant, redis::ordered::Mutant::kBelieveTheLost);
 }
