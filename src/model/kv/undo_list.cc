@@ -135,6 +135,7 @@ std::string UndoLists::Close(std::string_view receipt) {
 void UndoLists::Abandon() {
   COT_ASSERT(open_ != nullptr);
   UndoNewest(COT_KV_MUTANT(kKeepAbandonedWrites));
+  TrimTable(*state_);  // no apply follows that would drop the records of absent keys
 }
 
 Result<ResidentRecord*> UndoLists::Load(std::string_view key, bool absent) {

@@ -4,6 +4,7 @@
 #include <gtest/gtest.h>
 
 #include "model/kv/redis_test_support.h"
+#include "model/kv/state.h"
 #include "model/redis/commands/mutants.h"
 #include "model/redis/commands/view.h"
 #include "service/redis/testing/fixture.h"
@@ -174,6 +175,13 @@ TEST_F(BatchesInFlight, ABatchWithoutWritesNeedsABarrierAndNoEntry) {
   EXPECT_EQ(node.proposed.size(), 1U);
   node.barrier_error = Error{ErrorCode::kNoLeader, Outcome::kNotApplied, {}};
   EXPECT_TRUE(Do("SETNX k w").starts_with('-'));
+}
+
+TEST_F(BatchesInFlight, ABatchWithoutWritesKeepsNoAbsentKeysInMemory) {
+  const kv::ResidentTable& table = *kv::RangeReader::StateOf(node.store()).table;
+  const std::size_t records = table.records();
+  EXPECT_EQ(Do("DEL a b c"), "0");
+  EXPECT_EQ(table.records(), records);
 }
 
 TEST_F(BatchesInFlight, ACommandFromBeforeTheSwitchRunsAgain) {

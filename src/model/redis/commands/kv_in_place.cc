@@ -7,6 +7,7 @@
 #include "model/kv/undo_list.h"
 #include "model/redis/commands/kv.h"
 #include "model/redis/commands/mutants.h"
+#include "storage/nonblocking_read.h"
 
 namespace coterie::redis::ordered {
 namespace {
@@ -24,9 +25,10 @@ kv::ResidentRecord* KvTransaction::LoadInPlace(std::string_view name, bool absen
   }
   last_resident_ = nullptr;
   // After a failed read, a command may be wrong about what is absent.
-  auto loaded = undo_->Load(name, absent && !error_);
+  auto loaded = undo_->Load(name, absent && !error_ && !storage::CacheMissed());
   if (!loaded) {
-    Refuse(std::move(loaded.error()));
+    // A miss voids the attempt anyway. Writes go on, so that their disk reads run in parallel.
+    if (!storage::CacheMissed()) Refuse(std::move(loaded.error()));
     return nullptr;
   }
   kv::ResidentRecord* const record = *loaded;
@@ -55,7 +57,11 @@ std::optional<KvTransaction::Found> KvTransaction::FoundIn(const kv::ResidentRec
 
 std::optional<KvTransaction::Found> KvTransaction::GetInPlace(std::string_view name) {
   const kv::ResidentRecord* const record = LoadInPlace(name);
-  if (COT_ORDERED_MUTANT(kIgnoreInFlight) && record != nullptr && !undo_->Wrote(*record)) {
+  if (record == nullptr) {
+    Note(storage::CacheMiss());
+    return FoundIn(At(name));
+  }
+  if (COT_ORDERED_MUTANT(kIgnoreInFlight) && !undo_->Wrote(*record)) {
     if (!record->head().live()) return std::nullopt;
     return Found{record->value(), record->head().mod};
   }
@@ -79,8 +85,6 @@ std::int64_t KvTransaction::UncommittedChange(std::string_view name) {
 void KvTransaction::EndWriteInPlace() {
   writes_ = undo_->writes();
   bytes_ = undo_->bytes() + (kWriteOverheadBytes * writes_);
-  // The write may have failed, and its command would not expect that.
-  if (error_ && interruptible) throw OverBudget();
   Charge(0);
 }
 
@@ -88,6 +92,9 @@ void KvTransaction::PutInPlace(std::string_view name, std::string value, bool ab
   if (kv::ResidentRecord* const record = LoadInPlace(name, absent)) {
     undo_->Write(*record, std::move(value));
     last_resident_ = record;
+  } else {
+    charged_bytes_ += value.size();
+    At(name).value = std::move(value);  // the attempt is void, but its command may read this back
   }
   EndWriteInPlace();
 }
@@ -95,8 +102,11 @@ void KvTransaction::PutInPlace(std::string_view name, std::string value, bool ab
 void KvTransaction::SpliceInPlace(std::string_view name, std::size_t offset, std::size_t erased,
                                   std::string_view inserted) {
   kv::ResidentRecord* const record = LoadInPlace(name);
-  if (CheckSplice(FoundIn(record), offset, erased))
+  if (CheckSplice(FoundIn(record), offset, erased)) {
     undo_->Splice(*record, offset, erased, inserted);
+  } else if (interruptible) {
+    throw OverBudget();  // its command would go on with wrong offsets
+  }
   EndWriteInPlace();
 }
 
@@ -124,6 +134,7 @@ void KvTransaction::EraseStoredInPlace(const KeyRange& range) {
   const std::vector<std::string> names = ScanNames(range, kExpandedRecordsMax.value() + 1);
   expanded_ += names.size();
   if (expanded_ > kExpandedRecordsMax.value()) Outgrow();
+  if (error_ && interruptible) throw OverBudget();
   for (std::size_t i = 0; i < names.size() && !error_; ++i) {
     kv::ResidentRecord* const record = LoadInPlace(names[i]);
     if (record != nullptr && !undo_->Wrote(*record)) undo_->Write(*record, std::nullopt);
