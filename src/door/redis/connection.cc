@@ -349,9 +349,11 @@ runtime::Task<void> Connection::RunSuspended() {
   if (pipeline_ != nullptr) {
     // Now() does not advance during commands that never suspend.
     const Instant began = door_.world.BootNow() - (door_.world.Now() - last_command_at);
-    auto run = StartPipeline();
-    run.WorkFor(&waits);
-    co_await std::move(run);
+    {
+      auto run = StartPipeline();  // while it exists, the pipeline cannot be reused
+      run.WorkFor(&waits);
+      co_await std::move(run);
+    }
     waits.Begin(runtime::Waits::For::kNothing, door_.world.Now());
     FinishPipeline(door_.world.BootNow() - began, waits, span);
   }
