@@ -122,7 +122,7 @@ TEST(KeyCache, LeastRecentlyUsedGoesFirst) {
 
 // Caches with one memory forget the key that is oldest among all of them.
 TEST(KeyCache, SharedMemoryForgetsTheOldestOfAll) {
-  const auto memory = KeysOf(1000);
+  const auto memory = KeysOf(1100);  // for the last two rows, and not for all three
   KeyCache first(memory);
   KeyCache second(memory);
   first.Set("old", {}, {});
