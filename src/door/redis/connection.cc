@@ -550,9 +550,12 @@ runtime::Task<void> Connection::Run() {
         if (overdue || may_wait || crossing) co_await SettleEarlier();
         input_.Shrink();  // the commands have copies of their arguments
         co_await RunSuspended();
-        // Reads may have run without suspending, and a deep pipeline must not keep the reactor.
-        const bool same_iteration = door_.world.Now() == last_command_at;
-        if (same_iteration && !input_.unread().empty()) {
+        if (door_.world.Now() != last_command_at) continue;
+        // Reads may have run without suspending. A deep pipeline must not keep the reactor, and
+        // sending is cheaper after all ready connections have run, as it evicts the CPU's caches.
+        if (input_.unread().empty()) {
+          co_await runtime::Yield(door_.world.executor());
+        } else {
           co_await YieldToOtherClients(&door_.world.executor());
         }
         continue;
