@@ -267,7 +267,8 @@ def a_feed_shows_collections_as_a_plain_keyspace_does(cluster):
                 ("SADD", "gone", *range(40)), ("DEL", "gone"), ("SADD", "text", "member"), ("SET", "text", "string"),
                 ("RPUSH", "list", "a", "b"), ("LPOP", "list"), ("XADD", "stream", "1-1", "f", "v"),
                 ("HSET", "grows", "a", 1, "b", 2), ("HSET", "grows", "b", 3, "c", "x" * 5000), ("RPUSH", "list", *["y" * 900] * 12),
-                ("LSET", "list", 6, "z" * 3000), ("LTRIM", "list", 5, -2), ("RENAME", "list", "chunks"), ("SADD", "zz", "last")]
+                ("LSET", "list", 6, "z" * 3000), ("LTRIM", "list", 5, -2), ("RPUSH", "pushed", *["y" * 900] * 12),
+                ("RENAME", "pushed", "chunks"), ("SADD", "zz", "last")]
     plain, model = create(cluster, "records", "--replication", "raft"), create(cluster, "collections", "--model", "redis")
     model.delete("absent")  # the first write switches the model
     before = cluster.admin("GET", "/keyspaces/collections/feed?from=now&wait_ms=0")["next"]
@@ -394,7 +395,7 @@ def an_import_reaches_every_shard(cluster):
 def a_quota_counts_all_records(cluster):
     client = create(cluster, "bounded", "--model", "redis")
     does(cluster, "set", "keys_max", 100, "--keyspace", "bounded")
-    client.rpush("list", *range(100))
+    client.rpush("list", *["x" * 4000] * 100)  # each fills a chunk
 
     def accepts():
         try:
