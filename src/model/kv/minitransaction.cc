@@ -1,5 +1,6 @@
 #include "model/kv/minitransaction.h"
 
+#include <algorithm>
 #include <vector>
 
 #include "base/assert.h"
@@ -7,6 +8,7 @@
 #include "base/varint_reader.h"
 #include "model/kv/apply.h"
 #include "model/kv/command_options.h"
+#include "model/redis/keys/key_record.h"
 
 namespace coterie::kv {
 namespace {
@@ -36,6 +38,18 @@ std::optional<Head> TakeReplaced(std::string_view& items) {
   const bool sound = in.ok() && head.create > 0 && head.create <= head.mod && head.live() &&
                      head.version < INT64_MAX && head.value_bytes <= UINT32_MAX;
   return sound ? std::optional(head) : std::nullopt;
+}
+
+/// The prefixes of the records that `items` may prewrite: those of a dropped identity whose mark
+/// they compare and keep. Only one Redis command creates records there, so what it knew to be
+/// absent still is, whatever else has changed.
+std::vector<std::string> PrewrittenPrefixes(const std::vector<MiniItem>& items) {
+  for (const MiniItem& item : items) {
+    if (item.fate != MiniItem::kKept || item.compared.value_or(0) == 0) continue;
+    const auto owner = redis::ordered::ParseDroppedRecord(item.key);
+    if (owner && owner->generated()) return {OwnedPrefix('e', *owner), OwnedPrefix('s', *owner)};
+  }
+  return {};
 }
 
 }  // namespace
@@ -163,10 +177,16 @@ Result<Applier::Response> Applier::Apply(const Minitransaction& transaction,
   etcdserverpb::TxnResponse response;
   response.set_succeeded(same || !transaction.then_only);
   std::vector<Head> before(items.size());
+  std::vector<std::string> prewritten;
+  if (!same && writer_.state().redis_model()) prewritten = PrewrittenPrefixes(items);
   for (std::size_t i = 0; i < items.size() && response.succeeded(); ++i) {
     const MiniItem& item = items[i];
     const bool changes = item.fate != MiniItem::kKept;
     if (same ? !changes || item.absent : !changes && !item.compared) continue;
+    const auto holds_it = [&item](const std::string& prefix) {
+      return item.key.starts_with(prefix);
+    };
+    if (item.absent && !item.compared && std::ranges::any_of(prewritten, holds_it)) continue;
     COT_ASSIGN(before[i], Old(item.key));
     const Revision mod = before[i].live() ? before[i].mod : 0;
     if (!same && item.compared && mod != *item.compared) response.set_succeeded(false);

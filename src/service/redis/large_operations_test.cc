@@ -91,6 +91,16 @@ TEST_F(LargeOperations, AResultIsNotHeldInMemory) {
   EXPECT_EQ(kv::StagedTxnOf(node.store()).phase, kv::StagedTxn::kNone);
 }
 
+TEST_F(LargeOperations, ASortedListIsPrewritten) {
+  Fill("RPUSH l", "{:0400}", 0, 5000);
+  const auto sort = BeginPrewriting("SORT l DESC STORE l");
+  Finish();
+  EXPECT_EQ(sort->reply, ":5000\r\n");
+  EXPECT_EQ(Do("LINDEX l 1000"), fmt::format("\"{:0400}\"", 3999));
+  EXPECT_LT(node.proposed.back().size(), 500U);
+  EXPECT_EQ(Audit(), "");
+}
+
 TEST_F(LargeOperations, PrewrittenResultsEqualOthers) {
   const std::string long_name(300'000, 'n');
   const auto run = [&] {

@@ -239,6 +239,9 @@ void SortKey(const Call& call) {
     call.view.Remove(*request->store);
     for (const Row& row : rows) PushSorted(call.objects(), *request->store, row.element);
     for (const auto& value : got) PushSorted(call.objects(), *request->store, value.value_or(""));
+    // Moves a large list out of the transaction, so that other writes need not wait for its commit.
+    if (call.view.Find(*request->store).count > 0)
+      call.objects().PrewriteCopy(*request->store, *request->store);
     return call.reply.Integer(std::ssize(rows) + std::ssize(got));
   }
   call.reply.Array(rows.size() + got.size());
