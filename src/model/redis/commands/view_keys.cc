@@ -22,9 +22,10 @@ bool VisitOne(const Objects::Element& element, ObjectType type, const KeyView::V
 void VisitEach(Objects& objects, std::string_view key, ObjectType type, bool long_values,
                const KeyView::Visitor& visit) {
   constexpr Knob kVisitedPage{"redis.visit_page", 512};
+  constexpr Knob kFirstVisitedPage{"redis.visit_first_page", 32};  // a LIMIT may need few
   // On ranges, each page would take round trips.
-  const std::size_t max = objects.kv().on_store() ? kVisitedPage.value() : 0;
-  for (std::optional<std::string> after;;) {
+  std::size_t max = objects.kv().on_store() ? kFirstVisitedPage.value() : 0;
+  for (std::optional<std::string> after;; max = std::min(4 * max, kVisitedPage.value())) {
     std::vector<Objects::Element> page = objects.Elements(key, after, max, long_values);
     for (const Objects::Element& element : page) {
       objects.kv().Tick();

@@ -90,17 +90,21 @@ inline constexpr CostLimit kConstantCosts[] = {
     // A draw reads up to one block of a count.
     {160, 8'000, 600, R"(
         SRANDMEMBER s; SRANDMEMBER s 2; SPOP s; SPOP s 2; HRANDFIELD h; HRANDFIELD h -2 WITHVALUES;
-        ZRANDMEMBER z; ZRANDMEMBER z 2 WITHSCORES; RANDOMKEY;)"},
+        ZRANDMEMBER z; ZRANDMEMBER z 2 WITHSCORES;)"},
+    {160, 24'000, 0, "RANDOMKEY;"},  // the block may have the HyperLogLog
     {4'000, 160'000, 0,
      "SRANDMEMBER s -50; HRANDFIELD h -50; ZRANDMEMBER z -50; SRANDMEMBER s 50;"},
-    // One chunk of a string, or a HyperLogLog.
+    // One chunk of a string.
     {8, 18'000, 13'000, R"(
         GETRANGE text @i @i; SUBSTR text -5 -1; SETRANGE text @i v; APPEND text v; GETBIT text @m;
         SETBIT text @m 1; SETBIT text 400000000 1; BITCOUNT text -9 -1; BITCOUNT text 0 @i BIT;
         BITCOUNT text 9 99 BYTE; BITPOS text 1; BITPOS text 0 @m; BITPOS text 1 -99 -1 BIT;
         BITFIELD text OVERFLOW SAT INCRBY u8 @m 1 GET i4 0; BITFIELD_RO text GET u8 #@m;
-        BITOP OR text n n; PFADD sketch a b c; PFCOUNT sketch; PFCOUNT sketch none;
-        PFMERGE new sketch; PFDEBUG ENCODING sketch;)"},
+        BITOP OR text n n;)"},
+    // Reading all registers counts as 16 records.
+    {24, 13'000, 13'000, R"(
+        PFADD sketch a b c; PFCOUNT sketch; PFCOUNT sketch none; PFMERGE new sketch;
+        PFDEBUG ENCODING sketch;)"},
     // One chunk of a long value.
     {8, 300'000, 0, "HSTRLEN long f; HEXISTS long f; MEMORY USAGE long; OBJECT ENCODING long;"},
     // A few chunks of a list or a stream.
