@@ -1,7 +1,9 @@
 #include "model/redis/commands/counted_range.h"
 
 #include <algorithm>
+#include <bit>
 #include <iterator>
+#include <span>
 #include <utility>
 
 #include "base/coding.h"
@@ -23,10 +25,37 @@ struct NamePlace {
   std::size_t bytes = 0;  ///< that the name takes there; 0: it is absent
 };
 
+/// A node of a large count is rarely cached, and a search would miss its lines one after the other.
+void PrefetchNodeBytes(std::span<const std::byte> bytes) {
+  constexpr std::size_t kLineBytes = 64, kBytesMax = 2048;
+  for (std::size_t at = 0; at < std::min(bytes.size(), kBytesMax); at += kLineBytes) {
+    __builtin_prefetch(&bytes[at]);
+  }
+}
+
+/// Names of a sorted set begin with their score, which mostly decides without a call of memcmp.
+int CompareNames(std::string_view a, std::string_view b) {
+  if (std::min(a.size(), b.size()) < sizeof(std::uint64_t)) return a.compare(b);
+  const std::uint64_t first = LoadFixed64(a.data()), second = LoadFixed64(b.data());
+  if (first == second) return a.compare(b);
+  return std::byteswap(first) < std::byteswap(second) ? -1 : 1;
+}
+
+/// Requires: `names` is not empty.
+std::string_view TakeName(std::string_view& names) {
+  constexpr std::size_t kOneByteMax = 127;
+  const std::size_t length = static_cast<unsigned char>(names.front());
+  if (length > kOneByteMax) return GetLengthPrefixed(names).value_or("");
+  const std::string_view name = names.substr(1, length);
+  names.remove_prefix(1 + length);
+  return name;
+}
+
 NamePlace FindName(std::string_view names, std::string_view name) {
+  PrefetchNodeBytes(std::as_bytes(std::span(names)));
   NamePlace place;
-  for (std::string_view rest = names; const auto next = GetLengthPrefixed(rest); ++place.index) {
-    const int order = next->compare(name);
+  for (std::string_view rest = names; !rest.empty(); ++place.index) {
+    const int order = CompareNames(TakeName(rest), name);
     if (order == 0) place.bytes = names.size() - rest.size() - place.offset;
     if (order >= 0) break;
     place.offset = names.size() - rest.size();
@@ -37,8 +66,10 @@ NamePlace FindName(std::string_view names, std::string_view name) {
 /// The last child that does not begin behind `name`.
 template <class Nodes>
 auto ChildFor(Nodes& children, std::string_view name) {
-  return std::prev(std::partition_point(children.begin() + 1, children.end(),
-                                        [name](const auto& child) { return child.first <= name; }));
+  for (const auto& child : children) __builtin_prefetch(child.first.data());
+  return std::prev(std::partition_point(
+      children.begin() + 1, children.end(),
+      [name](const auto& child) { return CompareNames(child.first, name) <= 0; }));
 }
 
 /// Returns the value for a change, after copying it if it is shared, or creating it.

@@ -126,7 +126,9 @@ std::int64_t Objects::CountBefore(const KeyRange& range, std::int64_t count,
     } else if (RequestCount(range, count)) {
       return 0;
     }
-    const auto changes = kv_.ChangesIn({range.begin, mark.record});
+    const bool written = kv_.changed() || kv_.in_place();
+    const auto changes =
+        written ? kv_.ChangesIn({range.begin, mark.record}) : KvTransaction::Changes{};
     if (!changes) mark = {.record = range.begin};
     added = changes ? changes->more : 0;
   }
