@@ -15,7 +15,7 @@ namespace coterie::runtime {
 namespace {
 
 constexpr std::size_t kCacheMiB = std::size_t{1} << 20;
-constexpr std::size_t kTestPool = 336 * kCacheMiB;  // of a node with 512 MiB
+constexpr std::size_t kTestPool = 336 * kCacheMiB;
 
 CacheDemand HungryCache(CacheKind kind) {
   return {.kind = kind, .use = {.bytes = kTestPool}, .recent = kTestPool};

@@ -14,7 +14,7 @@ from resources import sql_workloads as sql
 from resources.workloads import Node
 
 MEMORY_MIB = int(os.environ.get("MEMORY_MIB", "128"))
-POOL = (MEMORY_MIB - 64) * 3 // 4 << 20
+POOL = ((MEMORY_MIB - 64) << 20) // 32 * 23
 VALUE_BYTES = 900
 KEYS = POOL // VALUE_BYTES
 ROWS = POOL // 1500

@@ -16,7 +16,7 @@ constexpr std::size_t kMemtableMax = 32 * kMiB;
 MemoryShares SharesOfMemory(std::size_t memory, std::size_t reactors) {
   COT_ASSERT(memory >= kMemoryMin);
   const std::size_t part = (memory - kProgram) / 32;
-  return {.cache_pool = 24 * part,
+  return {.cache_pool = 23 * part,
           .mutations = 2 * part,
           .written_spans = 2 * part,
           .memtable = std::min({part, kMemtableMax, std::max(2 * part / reactors, kMiB)}),
