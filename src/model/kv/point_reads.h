@@ -1,6 +1,7 @@
 #pragma once
 
 #include <optional>
+#include <span>
 #include <string_view>
 
 #include "base/status.h"
@@ -17,5 +18,7 @@ struct RecordView {
 /// Reads a committed record of a store of the Redis model, without an allocation if it is resident.
 /// nullopt: it is absent. Errors: the engine's, and kCorruptState.
 Result<std::optional<RecordView>> ReadRecord(const Store& store, std::string_view key);
+/// See ResidentTable::Prefetch. Requires: the store has the Redis model.
+void PrefetchResident(const Store& store, std::span<const std::string_view> keys);
 
 }  // namespace coterie::kv

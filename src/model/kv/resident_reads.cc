@@ -61,4 +61,8 @@ Result<std::optional<RecordView>> ReadRecord(const Store& store, std::string_vie
   return view;
 }
 
+void PrefetchResident(const Store& store, std::span<const std::string_view> keys) {
+  RangeReader::StateOf(store).table->Prefetch(keys);
+}
+
 }  // namespace coterie::kv

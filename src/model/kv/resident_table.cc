@@ -7,6 +7,7 @@
 #include <array>
 #include <bit>
 #include <new>
+#include <tuple>
 #include <utility>
 
 #include "base/assert.h"
@@ -38,16 +39,31 @@ std::size_t CapacityForValue(std::size_t bytes) {
 
 /// Never iterated, as its order is not deterministic.
 struct ResidentTable::Index {
+  /// Equals no record, and notes the one that a lookup would read to compare its key.
+  struct Probe {
+    std::uint64_t hash = 0;
+    mutable const Record* candidate = nullptr;
+  };
   struct Hash {
     using is_transparent = void;
     std::size_t operator()(const Record* record) const { return record->hash_; }
     std::size_t operator()(const HashedKey& key) const { return key.hash; }
+    std::size_t operator()(const Probe& probe) const { return probe.hash; }
   };
   struct Equal {
     using is_transparent = void;
     bool operator()(const Record* a, const Record* b) const { return a == b; }
     bool operator()(const Record* a, const HashedKey& b) const { return a->key() == b.key; }
     bool operator()(const HashedKey& a, const Record* b) const { return a.key == b->key(); }
+    bool operator()(const Record* record, const Probe& probe) const {
+      probe.candidate = record;
+      __builtin_prefetch(record);
+      __builtin_prefetch(record + 1);
+      return false;
+    }
+    bool operator()(const Probe& probe, const Record* record) const {
+      return (*this)(record, probe);
+    }
   };
   using Part = absl::flat_hash_set<Record*, Hash, Equal>;
   Part& PartOf(std::uint64_t hash) { return parts[hash >> 56]; }
@@ -196,6 +212,24 @@ void ResidentTable::Free(Record& record) {
   record.Unlink();
   DropVersions(record.newest_);
   ::operator delete(&record);
+}
+
+void ResidentTable::Prefetch(std::span<const std::string_view> keys) const {
+  std::array<Index::Probe, 32> group;
+  while (keys.size() > 1) {
+    const auto probes = std::span(group).first(std::min(group.size(), keys.size()));
+    for (std::size_t i = 0; i < probes.size(); ++i) {
+      probes[i] = {.hash = HashedKey(keys[i]).hash};
+      index_->PartOf(probes[i].hash).prefetch(probes[i]);
+    }
+    for (const Index::Probe& probe : probes) std::ignore = index_->PartOf(probe.hash).find(probe);
+    for (const Index::Probe& probe : probes) {
+      if (probe.candidate == nullptr || probe.candidate->newest_ == nullptr) continue;
+      __builtin_prefetch(probe.candidate->newest_);
+      __builtin_prefetch(probe.candidate->newest_ + 1);
+    }
+    keys = keys.subspan(probes.size());
+  }
 }
 
 void ResidentTable::Release(Record& record) {

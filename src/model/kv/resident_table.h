@@ -7,6 +7,7 @@
 #include <cstdint>
 #include <memory>
 #include <optional>
+#include <span>
 #include <string>
 #include <string_view>
 
@@ -135,6 +136,9 @@ class ResidentTable {
   /// Gives a record its newest version in the engine, unless it has that or a newer one. Without
   /// `ordered`, only Find shows the record.
   void Fill(Record& record, const Head& head, std::string_view value, bool ordered);
+  /// Brings the records of `keys` into the CPU's cache. A lookup waits for memory three times in a
+  /// row; here the waits of all keys overlap [group prefetching, Chen et al. 2004].
+  void Prefetch(std::span<const std::string_view> keys) const;
   /// Removes the record if it is absent and nothing needs it.
   void Release(Record& record);
 

@@ -244,6 +244,12 @@ void UndoLists::CommitNext(Writer& writer) {
   if (lists_.size() == 1) order_.clear();
   writer.AbsorbReplaced();
   writer.PutEventsTogether();
+  // The batch has left the CPU's cache during its commit.
+  for (const auto& draft : list.drafts) {
+    __builtin_prefetch(draft->record);
+    __builtin_prefetch(draft->value.data());
+  }
+  for (const auto& draft : list.drafts) __builtin_prefetch(draft->record->newest());
   for (const auto& draft : list.drafts) {
     draft->live ? writer.Put(*draft->record, draft->value) : writer.Delete(*draft->record);
     Unlink(*draft);

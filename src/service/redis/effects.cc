@@ -28,18 +28,21 @@ constexpr std::size_t kBatchesInFlightMax = 4;
 // full, or when the first one is slow.
 constexpr Duration kOverlapAfter = 2ms;
 
-/// Starts the disk reads for the first key of each command. They then run in parallel, and the
-/// batch does not start again for each of them.
-void PrefetchFirstKeys(const kv::Store& store, const Job& job, storage::ReadAttempts& attempts) {
-  const auto prefetch = [&](const Command& command, const auto& words) {
-    if (command.first <= 0 || command.first >= std::ssize(words) || !attempts.may_fetch()) return;
-    const std::string record = StringRecord(words[static_cast<std::size_t>(command.first)]);
-    std::ignore = attempts.Run([&] { return kv::ReadRecord(store, record); });
+/// The first key of each command, except in transactions.
+std::vector<std::string_view> FirstKeysOf(std::span<const Job* const> jobs) {
+  std::vector<std::string_view> keys;
+  keys.reserve(std::min(jobs.size() * jobs.front()->reply_count(), RaftJobs::kTogetherMax.value()));
+  const auto add = [&keys](const Command& command, const auto& words) {
+    if (command.first <= 0 || command.first >= std::ssize(words)) return;
+    keys.emplace_back(words[static_cast<std::size_t>(command.first)]);
   };
-  for (std::size_t i = job.first_command; job.pipeline && i < job.pipeline->size(); ++i) {
-    prefetch(job.pipeline->command(i), job.pipeline->words(i));
+  for (const Job* const job : jobs) {
+    for (std::size_t i = job->first_command; job->pipeline && i < job->pipeline->size(); ++i) {
+      add(job->pipeline->command(i), job->pipeline->words(i));
+    }
+    if (job->commands.size() == 1) add(*job->commands.front().command, job->commands.front().words);
   }
-  if (job.commands.size() == 1) prefetch(*job.commands.front().command, job.commands.front().words);
+  return keys;
 }
 
 }  // namespace
@@ -153,16 +156,19 @@ Task<bool> RaftJobs::ComputeBatch(InFlight* flight, Batch* batch) {
   Jobs jobs;
   jobs.reserve(batch->group.size());
   for (const auto& waiting : batch->group) jobs.push_back(&waiting->job);
+  const std::vector<std::string_view> keys = FirstKeysOf(jobs);
   Happened happened;
   for (storage::ReadAttempts attempts;;) {
     if (!OpenBatch(*flight, *batch)) co_return false;
+    const kv::Store& store = keyspace_()->store();
+    kv::PrefetchResident(store, keys);
     happened.replies =
         attempts.Run([&] { return ExecuteSome(*batch->objects, jobs, jobs.size()); });
     if (!attempts.missed()) break;
     flight->undo.Abandon();
-    const kv::Store& store = keyspace_()->store();
-    for (const Job* const job : std::span(jobs).subspan(happened.replies.size() - 1)) {
-      PrefetchFirstKeys(store, *job, attempts);
+    // The disk reads of all keys run in parallel, so that the batch does not start again for each.
+    for (auto key = keys.begin(); key != keys.end() && attempts.may_fetch(); ++key) {
+      std::ignore = attempts.Run([&] { return kv::ReadRecord(store, StringRecord(*key)); });
     }
     co_await attempts.Fetch();
   }
