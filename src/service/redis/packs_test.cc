@@ -133,9 +133,9 @@ TEST_F(Packs, TheLogHasOnlyTheChangedBytes) {
   for (const char* line : {"HSET h f75 other", "HDEL h f70", "SADD s member7x", "ZINCRBY z 9 m70",
                            "LPUSH l e", "RPOP l", "XADD x * f v", "PEXPIRE h 100000", "LPOP long",
                            "RPUSH long e", "LSET long 500 v", "XADD stream MAXLEN 1000 * f v"}) {
-    const std::size_t before = node.proposed.size();
+    node.proposed.clear();
     Repeat(1, line);
-    ASSERT_EQ(node.proposed.size(), before + 1) << line;
+    ASSERT_EQ(node.proposed.size(), 1U) << line;
     EXPECT_LT(node.proposed.back().size(), 250U) << line;
   }
 }

@@ -118,6 +118,9 @@ class FakeNode final : public node::KvKeyspace, public node::Replica {
     ++status_.last;
     const model::StateMachine::Command one{status_.last, status_.term, command, true};
     auto answers = store_.Apply(std::span(&one, 1), status_.last, status_.term);
+    while (answers && answers->empty()) {  // it has paused, for example for a checkpoint
+      answers = store_.Apply(std::span(&one, 1), status_.last, status_.term);
+    }
     COT_ASSERT(answers.has_value());
     COT_ASSERT(answers->size() == 1);
     status_.commit = status_.applied = status_.last;

@@ -101,13 +101,14 @@ void CountScannedBytes(const Call& call, std::size_t bytes) {
 template <class Visit>
 void ForParts(const Call& call, BitRange range, Visit visit) {
   constexpr std::int64_t kPartBytesMax = 1 << 20;
-  for (std::int64_t bytes = 4096; range.first < range.end;
+  constexpr std::int64_t kFirstPartBytes = 4096;  // costs no more than any command
+  for (std::int64_t bytes = kFirstPartBytes; range.first < range.end;
        bytes = std::min(4 * bytes, kPartBytesMax)) {
     const std::int64_t base = range.first / 8 * 8;
     const std::int64_t end = std::min(range.end, base + (8 * bytes));
     const std::string part = call.view.PartOf(call[1], static_cast<std::size_t>(base / 8),
                                               static_cast<std::size_t>((end - base + 7) / 8));
-    CountScannedBytes(call, part.size());
+    if (bytes > kFirstPartBytes) CountScannedBytes(call, part.size());
     if (!visit(part, BitRange{range.first - base, end - base}, base)) return;
     range.first = end;
   }
