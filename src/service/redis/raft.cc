@@ -80,6 +80,7 @@ void RunPipelined(Objects& objects, const Job& job) {
       Run(objects, command, words, job.protocol, out);
     }
     pipeline.EndReply();
+    objects.ReleaseObjects();
   } while (!pipeline.done() && out.size() <= kUnrefusedBytes && BatchHasRoom(objects, kBudgets));
   if (ExceedsReplyLimit(out)) objects.Refuse(ReplyTooLarge());
 }

@@ -61,6 +61,13 @@ const View::Object* Objects::Loaded(std::string_view key) {
   return &*unlisted_string_;
 }
 
+void Objects::ReleaseObjects() {
+  constexpr Knob kKeptObjectsMax{"redis.kept_objects", 8};
+  if (!kv_.in_place() || objects_.size() <= kKeptObjectsMax.value()) return;
+  objects_.clear();
+  last_ = nullptr;
+}
+
 void Objects::ForgetObjects() {
   objects_.clear();
   held_packs_.clear();

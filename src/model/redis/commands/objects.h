@@ -51,6 +51,9 @@ class Objects final : public View {
   /// The object, if this transaction has found the key; else null. A string may lack its value.
   /// Valid until the next call.
   const Object* Loaded(std::string_view key);
+  /// Call it between commands. In place, finding a key again is cheap, so it frees the objects
+  /// while their memory is still in the CPU's cache.
+  void ReleaseObjects();
 
   // The layout.
   /// Whether the records are those of a store of the Redis model, which may still be converting.
