@@ -11,6 +11,7 @@ import functools
 import itertools
 import json
 import os
+import re
 import shutil
 import signal
 import subprocess
@@ -21,10 +22,13 @@ from collections.abc import Callable
 from dataclasses import dataclass, field
 from pathlib import Path
 
+import redis
+
 from claims import AT_END, claim, main, skip, wait_for
 from compatibility.e2e_golden import HERE, NEWEST, VERSIONS, Archive, active_version, compare, must, unpacked, wait_for_newest_version
 from golden import checks, checks_v10, cql
 from golden.loopback import isolate
+from support.data_models import retried
 
 NEW = sys.argv[1]
 OLD = sys.argv[sys.argv.index("--old") + 1]
@@ -243,6 +247,63 @@ def the_previous_release_opens_all_that_a_held_cluster_creates():
                     [*archive.stored_values(home, restored=False), *archive.continued_work(home, restored=False)])
 
 
+class RedisObjects:
+    """Objects of every type in the Redis model, beside the same ones in the etcd model, whose records no version has changed."""
+
+    MODEL, REFERENCE = 40, 41  # databases
+    READS = (("GET", "value"), ("LRANGE", "list", 0, -1), ("HGETALL", "hash"), ("SMEMBERS", "set"), ("ZRANGE", "zset", 0, -1),
+             ("XRANGE", "stream", "-", "+"))
+
+    def __init__(self):
+        self.steps = 0
+        must(checks.coterie("keyspace", "create", "objects", "--model", "redis", "--redis-database", str(self.MODEL)))
+        must(checks.coterie("keyspace", "create", "reference", "--replication", "raft", "--redis-database", str(self.REFERENCE)))
+
+    def run(self, node, database, commands):
+        with redis.Redis(f"127.0.0.{node}", db=database, username="root", password="root-password", socket_timeout=120) as client:
+            retried("the keyspace serves", client.dbsize)
+            pipeline = client.pipeline(transaction=False)
+            for verb, key, *arguments in commands:
+                for suffix in {0, self.steps // 2, self.steps}:  # keys of all ages
+                    pipeline.execute_command(verb, f"{key}{suffix}", *arguments)
+            return pipeline.execute()
+
+    def change(self, leader, when):
+        """Through each node, so that each binary forwards to the other."""
+        wait_for(f"{leader} leads", lambda: not checks.coterie("keyspace", "lead", "objects", leader).startswith("failed"))
+        for node in (1, 2, 3):
+            self.steps += 1
+            item = f"{self.steps:0600}"
+            commands = [("APPEND", "value", item), ("RPUSH", "list", "a", item, item), ("LPOP", "list"), ("HSET", "hash", self.steps, item),
+                        ("SADD", "set", self.steps), ("ZADD", "zset", -self.steps, self.steps), ("XADD", "stream", self.steps, "f", item)]
+            claim(self.run(node, self.MODEL, commands) == self.run(node, self.REFERENCE, commands), f"the replies are right {when}")
+        expected = self.run(1, self.REFERENCE, self.READS)
+        claim(all(expected) and all(self.run(node, self.MODEL, self.READS) == expected for node in (1, 2, 3)), f"all is there {when}")
+
+
+def the_redis_model_goes_back_and_forward():
+    with unpacked(VERSIONS[old_version()]) as home, Nodes(home / "demo", OLD) as nodes:
+        nodes.wait_until_healthy()
+        must(checks.coterie("upgrade", "hold"))
+        objects = RedisObjects()
+        objects.change("n1", "before the upgrade")
+        nodes.replace("n3", NEW, signal.SIGKILL)
+        objects.change("n1", "with a new follower")
+        objects.change("n3", "with a new leader")
+        wait_for("n3 writes a checkpoint", lambda: re.search(r"(?m)^coterie_redis_checkpoint_records_total [1-9]", checks.run(
+            "curl", "-fsS", "-u", "root:root-password", "http://127.0.0.3:7070/metrics")))
+        objects.change("n3", "after its checkpoint")
+        nodes.replace("n3", OLD)
+        objects.change("n3", "after the rollback")
+        for name in NAMES:
+            nodes.replace(name, NEW, signal.SIGKILL)
+        must(checks.coterie("upgrade", "finalize"))
+        wait_for_newest_version()
+        objects.change("n2", "after finalizing")
+        nodes.replace("n2", NEW, signal.SIGKILL)
+        objects.change("n2", "after a crash in the new format")
+
+
 if __name__ == "__main__":
     isolate()
     del sys.argv[sys.argv.index("--old"):sys.argv.index("--old") + 2]
@@ -251,4 +312,4 @@ if __name__ == "__main__":
         skip(f"{Path(OLD)} is older than format version {NEWEST - 1}, and only the previous release can be rolled back to")
     else:
         main(a_held_upgrade_goes_back_and_then_forward_under_load, the_previous_release_opens_all_that_a_held_cluster_creates,
-             seconds=3000)
+             the_redis_model_goes_back_and_forward, seconds=3000)
