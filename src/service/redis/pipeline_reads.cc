@@ -1,6 +1,8 @@
 #include "service/redis/pipeline_reads.h"
 
 #include <algorithm>
+#include <array>
+#include <span>
 #include <string>
 #include <tuple>
 #include <utility>
@@ -21,6 +23,18 @@ namespace {
 /// After this time, or RaftJobs::kTogetherVisitedMax records, other connections run.
 constexpr Duration kReadSliceTime = 500us;
 constexpr std::size_t kPrefetchedCommandsMax = 16;
+
+/// Overlaps the CPU's cache misses for the first keys of the next commands.
+void PrefetchNextRecords(const kv::Store& store, const Pipeline& pipeline) {
+  const std::size_t count = std::min(pipeline.size() - pipeline.answered(), kPrefetchedCommandsMax);
+  if (count < 2 || !kv::HasRedisModel(store)) return;
+  std::array<std::string_view, kPrefetchedCommandsMax> keys;
+  for (std::size_t i = 0; i < count; ++i) {
+    const std::size_t at = pipeline.answered() + i;
+    keys[i] = pipeline.words(at)[static_cast<std::size_t>(pipeline.command(at).first)];
+  }
+  kv::PrefetchResident(store, std::span(keys).first(count));
+}
 
 }  // namespace
 
@@ -69,6 +83,7 @@ PipelineReads::SliceEnd PipelineReads::RunSlice() {
   const Instant until = pipeline_.size() > 1 ? jobs_.world_.BootNow() + kReadSliceTime : Instant();
   for (;;) {
     const std::size_t next = pipeline_.answered();
+    if (next % kPrefetchedCommandsMax == 0) PrefetchNextRecords(store_, pipeline_);
     const Command& command = pipeline_.command(next);
     if (!RunCommand(command, pipeline_.words(next))) {
       pipeline_.TruncateReplies(next);
@@ -145,6 +160,7 @@ bool PipelineReads::RepliesFit() {
 bool PipelineReads::ReplyStrings(Words keys) {
   std::vector<Found> found;
   found.reserve(keys.size());
+  kv::PrefetchResident(store_, keys);
   reply_.Array(keys.size());
   for (const std::string_view key : keys) {
     const Found one = found.emplace_back(ReplyString(key));
