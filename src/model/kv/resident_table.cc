@@ -35,6 +35,13 @@ std::size_t CapacityForValue(std::size_t bytes) {
   return ((size + step - 1) & ~(step - 1)) - sizeof(ResidentVersion);
 }
 
+/// The hardware takes over in a longer value.
+void PrefetchValue(std::string_view value) {
+  constexpr std::size_t kLineBytes = 64;
+  const std::size_t end = std::min(value.size(), 8 * kLineBytes);
+  for (std::size_t at = kLineBytes; at < end; at += kLineBytes) __builtin_prefetch(&value[at]);
+}
+
 }  // namespace
 
 /// Never iterated, as its order is not deterministic.
@@ -227,6 +234,9 @@ void ResidentTable::Prefetch(std::span<const std::string_view> keys) const {
       if (probe.candidate == nullptr || probe.candidate->newest_ == nullptr) continue;
       __builtin_prefetch(probe.candidate->newest_);
       __builtin_prefetch(probe.candidate->newest_ + 1);
+    }
+    for (const Index::Probe& probe : probes) {
+      if (probe.candidate != nullptr) PrefetchValue(probe.candidate->value());
     }
     keys = keys.subspan(probes.size());
   }
