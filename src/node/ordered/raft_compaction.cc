@@ -104,7 +104,9 @@ bool RaftReplica::HoldsFullDisk(LogIndex applied) const {
 std::size_t RaftReplica::UnflushedBytesMax() const {
   const std::size_t usual = options_.snapshot_every_bytes;
   if (!machine_.checkpoints_rarely()) return usual;
-  return world_.conditions().Holds(ConditionKind::kDiskNearlyFull) ? usual / 4 : usual / 2 * 5;
+  if (world_.conditions().Holds(ConditionKind::kDiskNearlyFull)) return usual / 4;
+  // A restart reads the log into memory. A small node writes checkpoints more often anyway.
+  return std::clamp(3 * options_.log_memory->bytes_max, usual, usual / 2 * 5);
 }
 
 bool RaftReplica::SnapshotDue(LogIndex applied) const {
