@@ -8,6 +8,7 @@
 #include <iterator>
 #include <memory>
 #include <optional>
+#include <ranges>
 #include <utility>
 
 #include "model/redis/commands/mutants.h"
@@ -347,11 +348,12 @@ Task<std::string> RaftJobs::ServeForwarded(std::string encoded, RequestAccount m
     }
   }
   const bool done = whole && pipeline->done();
+  const std::size_t touched = pipeline->touched;
   whole.reset();
   forwarded_pipelines_.Release(std::move(pipeline));
   if (!done) {
     const Status served =
-        co_await ServeForwardedJobs(std::move(encoded), std::move(memory), &replies);
+        co_await ServeForwardedJobs(std::move(encoded), std::move(memory), touched, &replies);
     // An error reply says that nothing has run. Otherwise the origin runs the jobs without an item.
     if (!served && replies.items.empty()) co_return Encoded(served.error(), 2);
   }
@@ -361,7 +363,7 @@ Task<std::string> RaftJobs::ServeForwarded(std::string encoded, RequestAccount m
 }
 
 Task<Status> RaftJobs::ServeForwardedJobs(std::string encoded, RequestAccount memory,
-                                          ForwardedReplies* replies) {
+                                          std::size_t touched, ForwardedReplies* replies) {
   std::optional<ForwardedJobs> request;
   if (encoded.size() <= kDecodedInlineBytesMax.value()) {
     request = DecodeForwardedJobs(std::exchange(encoded, {}), world_.Now());
@@ -370,6 +372,7 @@ Task<Status> RaftJobs::ServeForwardedJobs(std::string encoded, RequestAccount me
   }
   if (!request) co_return Fail(ErrorCode::kMalformed, "jobs");
   if (request->jobs.front().origin->term != LeadingTerm()) co_return Fail(ErrorCode::kNotLeader);
+  for (Job& job : request->jobs | std::views::take(touched)) job.accesses.no_touch = true;
   request->jobs.erase(request->jobs.begin(), request->jobs.begin() + std::ssize(replies->items));
   for (const std::string& text : request->scripts) {
     std::string ignored;

@@ -42,6 +42,7 @@ void Pipeline::Clear() {
   answered_ = 0;
   may_change_ = false;
   context = {};
+  touched = 0;
 }
 
 std::size_t Pipeline::capacity_bytes() const {
@@ -56,6 +57,7 @@ std::vector<Request> Pipeline::UnansweredRequests() const {
     const Words arguments = words(i);
     requests.push_back({.context = context, .words = {arguments.begin(), arguments.end()}});
     requests.back().context.command = &command(i);
+    if (i < touched) requests.back().context.no_touch = true;
   }
   return requests;
 }

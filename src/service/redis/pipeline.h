@@ -65,6 +65,9 @@ class Pipeline {
   /// `command` is the first one's. Its raw pointers into the connection are valid only while the
   /// connection waits for the pipeline.
   Context context;
+  /// So many of the first commands have recorded their accesses of keys, even if they were undone.
+  /// As jobs they run with `no_touch`, so that no frequency rises twice.
+  std::size_t touched = 0;
 
  private:
   struct Entry {

@@ -83,6 +83,7 @@ runtime::Task<std::vector<std::string>> OrderedCommands::State::RunRouted(
   for (std::size_t i = 0; i < pipeline->answered(); ++i) replies.emplace_back(pipeline->reply(i));
   WorkingMemory memory(world, pipeline->context.memory);
   memory.Count(pipeline->out().size());
+  for (std::size_t i = 0; i < pipeline->touched; ++i) requests[i].context.no_touch = true;
   routed_pipelines.Release(std::move(pipeline));
   requests.erase(requests.begin(), requests.begin() + std::ssize(replies));
   if (requests.empty()) co_return replies;

@@ -81,6 +81,7 @@ void RunPipelined(Objects& objects, const Job& job) {
     }
     pipeline.EndReply();
     objects.ReleaseObjects();
+    if (!objects.kv().error()) pipeline.touched = std::max(pipeline.touched, pipeline.answered());
   } while (!pipeline.done() && out.size() <= kUnrefusedBytes && BatchHasRoom(objects, kBudgets));
   if (ExceedsReplyLimit(out)) objects.Refuse(ReplyTooLarge());
 }

@@ -382,7 +382,7 @@ class RaftJobs {
                                    node::KvKeyspace* keyspace);
   /// Runs the jobs of a request that have no item in `replies` yet. Errors: it has run none.
   runtime::Task<Status> ServeForwardedJobs(std::string encoded, RequestAccount memory,
-                                           ForwardedReplies* replies);
+                                           std::size_t touched, ForwardedReplies* replies);
   /// Runs submitted jobs on this node, behind reservations and holds, and appends their replies.
   runtime::Task<void> RunSubmitted(std::string key, std::vector<Job> jobs,
                                    std::vector<std::string>* replies);
