@@ -99,4 +99,5 @@ def a_flush_of_all_shards_outlives_a_crash(_):
 
 
 if __name__ == "__main__":
-    main(simultaneous_large_reads_all_succeed, a_flush_of_all_shards_outlives_a_crash, stored_results_stay_within_the_budget, cluster=CLUSTER)
+    main(simultaneous_large_reads_all_succeed, a_flush_of_all_shards_outlives_a_crash, stored_results_stay_within_the_budget,
+         cluster=CLUSTER)

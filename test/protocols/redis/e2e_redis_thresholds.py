@@ -96,6 +96,8 @@ def large_cases():
     value, name = "v" * 1_600_000, "n" * 270_000
     yield [], [["SET", "b", value], ["APPEND", "b", "end"], ["RENAME", "b", "c"], ["GETRANGE", "c", -5, -1], ["RPUSH", "l", 1, value],
                ["LPOS", "l", value], ["ZADD", "z", 1, name, 0, "a"], ["COPY", "z", "y"], ["ZRANK", "y", name], ["ZPOPMAX", "y"]]
+    yield [["SADD", "s", *range(6000)]], [["ZUNIONSTORE", "z", 2, "s", "s"], ["ZINCRBY", "z", -1, 77], ["COPY", "z", "y"], *ranks[:3],
+                                          ["ZPOPMIN", "y", 2]]
     # Last, because its tombstones make a later FLUSHDB of the stream take seconds.
     yield [["RPUSH", "l", *range(10_500)]], [["COPY", "l", "tail"], ["LTRIM", "tail", -3, -1], ["LRANGE", "tail", 0, -1]]
 
