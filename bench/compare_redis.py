@@ -2,7 +2,7 @@
 """Keyspaces and Redis side by side: the same machine, disk, generator and sizes, in turns.
 
 usage: bench/compare_redis.py [--only raft|raft-more|raft-disk|leaderless|primary] [--load PATTERN] [--rounds N] [--requests N]
-       [--keys K] [--members M] [--memory BYTES] [--idle-seconds S] [--binary PATH] [--baseline PATH] [--json FILE]
+       [--keys K] [--members M] [--memory BYTES] [--idle-seconds S] [--nodes N] [--binary PATH] [--baseline PATH] [--json FILE]
 
 Redis has one primary and two replicas with `appendfsync everysec`, and acknowledges a write that one copy has in memory. Coterie has
 three nodes, and a keyspace for each part:
@@ -125,8 +125,8 @@ class Redis:
 
 
 class Coterie:
-    name = "coterie"
-    idle_seconds = 6  # A checkpoint begins 5 s after a write.
+    name, nodes = "coterie", 3
+    idle_seconds = 6  # A checkpoint begins 5 s after the last write.
     waits = []  # the keyspace has said so
 
     def __init__(self, binary, directory):
@@ -139,7 +139,7 @@ class Coterie:
                               check=True, capture_output=True, text=True, env=self.environment).stdout
 
     def start(self):
-        out = self.run("demo", "--detach", "--nodes", "3", "--first-address", FIRST_ADDRESS)
+        out = self.run("demo", "--detach", "--nodes", str(self.nodes), "--first-address", FIRST_ADDRESS)
         nodes = json.loads(out)["nodes"]
         self.pids, self.endpoint = [node["pid"] for node in nodes], nodes[0]["address"]
         self.first, self.databases = nodes[0]["name"], {}
@@ -174,8 +174,8 @@ def load(system, kind, words, depth, requests, keys):
         done = subprocess.run(
             ["redis-benchmark", "-h", system.endpoint, "--dbnum", str(system.databases[kind]), "-c", "50", "-r", str(keys),
              "-n", str(requests), "-P", str(depth), "--csv", *words],
-            capture_output=True, text=True, check=True)
-    if "rps" not in done.stdout:
+            capture_output=True, text=True)
+    if done.returncode != 0 or "rps" not in done.stdout:
         raise RuntimeError(f"redis-benchmark {' '.join(words)[:60]}: {done.stdout}{done.stderr}")
     # The command stands in the last line, with quotes of its own; seven figures are behind it.
     figures = [float(figure.strip('"')) for figure in done.stdout.splitlines()[-1].split(",")[-7:]]
@@ -350,14 +350,17 @@ def main():
     add_selection(parser)
     parser.add_argument("--memory", help="the setting `memory` of each node, in place of a demo's 512 MiB; Redis has no bound")
     parser.add_argument("--idle-seconds", type=float, help="a shorter wait after each load, which may miss deferred work in its CPU time")
+    parser.add_argument("--nodes", type=int, default=3, help="of Coterie; 1 makes a comparison with --baseline shorter")
     options = parser.parse_args()
+    Coterie.nodes = options.nodes
     if options.only == "raft-disk":
         options.memory = options.memory or f"{DISK_MEMORY_MIB}MiB"
+        os.environ["COTERIE_REQUEST_TIMEOUT"] = "60s"  # redis-benchmark ends at the first error
     if options.memory:
         os.environ["COTERIE_MEMORY"] = options.memory
     rounds = in_turns(contenders([Redis], Coterie, options), measure, options)
     redis = subprocess.run(["redis-server", "--version"], capture_output=True, text=True).stdout.split(" sha")[0]
-    print(f"{datetime.date.today()}, {machine()}, {redis}, coterie {commit()}; three servers each on one machine,\n"
+    print(f"{datetime.date.today()}, {machine()}, {redis}, coterie {commit()}; {options.nodes} nodes on one machine,\n"
           f"redis-benchmark -c 50, {options.keys} keys, values of 256 bytes, medians of {options.rounds} rounds.\n"
           "Redis: one primary, two replicas, appendfsync everysec, acknowledges from one copy.\n"
           "Coterie: unless another kind is named, SET and GET leaderless, N=3 W=2 R=1, interval durability, acknowledged from two copies;\n"
