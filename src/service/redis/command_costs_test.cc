@@ -113,10 +113,12 @@ class CommandCosts : public OrderedTest, public testing::WithParamInterface<std:
            "#!lua name=costs\nredis.register_function{function_name='one', "
            "callback=function() return 1 end, flags={'no-writes'}}"});
     StoreAll(fmt::format(R"(
-        SET n 5; SADD few 100001 @e none; EXPIRE timed 999999; LREM gaps 1 @v; LPUSH gaps mark mark v;
+        SET n 5; SADD few 100001 @e none; EXPIRE timed 999999; LREM gaps 1 @v;
+        LPUSH gaps mark mark v;
         RPUSH gaps mark v; LPOP queue @k; ZPOPMIN window @k; XGROUP CREATE x g 0;
         XREADGROUP GROUP g early COUNT 1 CLAIM 9 STREAMS x >;
-        XREADGROUP GROUP g early COUNT {} STREAMS x >; XREADGROUP GROUP g late COUNT 20 STREAMS x >;)",
+        XREADGROUP GROUP g early COUNT {} STREAMS x >;
+        XREADGROUP GROUP g late COUNT 20 STREAMS x >;)",
                          size_ - 31));
     const auto bulk = [this](const OwnedWords& words) {
       const std::string quoted = ReplyText::Of(Raw(*self, words));
@@ -282,9 +284,11 @@ TEST_P(CommandCosts, AreThoseThatRedisDocuments) {
     EXPECT_LT(Measure(RunMode::kInPlace, "", Expand(line)).logged_bytes, 500U) << line;
   }
   for (const std::string& body : LinesOf(R"(
-           r('ZADD', 'z', i, i) r('ZRANK', 'z', 101500); r('ZADD', 'z', i, i) r('ZRANGE', 'z', 1500, 1500);
+           r('ZADD', 'z', i, i) r('ZRANK', 'z', 101500);
+           r('ZADD', 'z', i, i) r('ZRANGE', 'z', 1500, 1500);
            r('SPOP', 's'); r('ZPOPMIN', 'z'); r('ZREMRANGEBYSCORE', 'z', 0, 100000 + i);
-           r('ZREMRANGEBYRANK', 'z', 0, 0); r('LPOP', 'l', 5); r('RPUSH', 'gaps', i) r('LTRIM', 'gaps', 1, -1);
+           r('ZREMRANGEBYRANK', 'z', 0, 0); r('LPOP', 'l', 5);
+           r('RPUSH', 'gaps', i) r('LTRIM', 'gaps', 1, -1);
            r('XADD', 'x', 'MINID', 100000 + i, '*', 'f', 'v');
            r('XACK', 'x', 'g', 99999 + i) r('XPENDING', 'x', 'g', '-', '+', 1, 'early');)")) {
     ExpectLinearLoop(body);

@@ -76,7 +76,8 @@ inline constexpr CostLimit kConstantCosts[] = {
     // A small set against a huge one.
     {64, 3'000, 600, R"(
         SINTER s few; SINTER s none; SINTERSTORE h few s; SINTERCARD 2 s few;
-        SINTERCARD 2 s twin LIMIT 5; SDIFF few s; SDIFF few s twin; SDIFF none s; SDIFFSTORE h few s;
+        SINTERCARD 2 s twin LIMIT 5; SDIFF few s; SDIFF few s twin; SDIFF none s;
+        SDIFFSTORE h few s;
         SUNIONSTORE s few none; ZINTER 2 z few WEIGHTS 1 2 AGGREGATE MAX WITHSCORES;
         ZINTERSTORE h 3 z lex few; ZINTERCARD 2 z few; ZINTERCARD 2 z lex LIMIT 5; ZDIFF 3 few z s;
         ZDIFFSTORE h 2 few z; ZUNIONSTORE z 1 few;)"},
@@ -86,7 +87,8 @@ inline constexpr CostLimit kConstantCosts[] = {
         GEOSEARCH geo FROMMEMBER @m BYRADIUS 9 m ASC WITHCOORD WITHHASH;
         GEOSEARCHSTORE h geo FROMMEMBER @m BYRADIUS 900 km COUNT 3 ANY STOREDIST;
         GEORADIUS geo 1 1 900 km COUNT 3 ANY STORE new; GEORADIUS_RO geo 1 1 9 m;
-        GEORADIUSBYMEMBER geo @m 9 m STOREDIST new; GEORADIUSBYMEMBER_RO geo @m 900 km COUNT 3 ANY;)"},
+        GEORADIUSBYMEMBER geo @m 9 m STOREDIST new;
+        GEORADIUSBYMEMBER_RO geo @m 900 km COUNT 3 ANY;)"},
     // A draw reads up to one block of a count.
     {160, 8'000, 600, R"(
         SRANDMEMBER s; SRANDMEMBER s 2; SPOP s; SPOP s 2; HRANDFIELD h; HRANDFIELD h -2 WITHVALUES;
@@ -128,9 +130,11 @@ inline constexpr CostLimit kConstantCosts[] = {
         XGROUP CREATE x new @m ENTRIESREAD 5; XGROUP SETID x g 0; XGROUP CREATECONSUMER x g new;
         XGROUP DELCONSUMER x g late; XREADGROUP GROUP g early COUNT 5 STREAMS x >;
         XREADGROUP GROUP g new NOACK STREAMS x >; XREADGROUP GROUP g late COUNT 5 STREAMS x 0;
-        XREADGROUP GROUP g early COUNT 5 STREAMS x @m; XREADGROUP GROUP g new COUNT 2 CLAIM 0 STREAMS x >;
+        XREADGROUP GROUP g early COUNT 5 STREAMS x @m;
+        XREADGROUP GROUP g new COUNT 2 CLAIM 0 STREAMS x >;
         XACK x g @m; XNACK x g FAIL IDS 1 @m; XPENDING x g; XPENDING x g @m + 5;
-        XPENDING x g - + 5 late; XPENDING x g IDLE 1 - + 5; XPENDING x g IDLE 999999999999 - + 5 late;
+        XPENDING x g - + 5 late; XPENDING x g IDLE 1 - + 5;
+        XPENDING x g IDLE 999999999999 - + 5 late;
         XCLAIM x g late 0 @m JUSTID; XCLAIM x g new 0 @e FORCE RETRYCOUNT 2;
         XAUTOCLAIM x g new 0 @m COUNT 5; XAUTOCLAIM x g new 999999999999 0 COUNT 2 JUSTID;)"},
     {400, 80'000, 13'000, R"(
