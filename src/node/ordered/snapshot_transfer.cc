@@ -205,9 +205,7 @@ runtime::Task<Result<LogIndex>> SnapshotTransfer::StreamOnce(NodeId to, NodeId l
                                                     deadline, replica_.options_.shard);
     if (!answer) {
       const bool refused = !leads && answer.error().code == ErrorCode::kNotLeader;
-      if (refused || replica_.world_.Now() >= give_up) {
-        co_return std::unexpected(std::move(answer.error()));
-      }
+      if (refused || replica_.world_.Now() >= give_up) co_return std::unexpected(answer.error());
       co_await runtime::Sleep(replica_.world_.executor(), backoff.Next());
       continue;
     }
