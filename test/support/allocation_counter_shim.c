@@ -2,6 +2,7 @@
 // they are counted too, under their mangled names.
 #define _GNU_SOURCE
 #include <dlfcn.h>
+#include <stddef.h>
 
 #include "shim_counter.h"
 

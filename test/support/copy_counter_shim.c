@@ -2,6 +2,7 @@
 // compiler inlines are small, and missed.
 #define _GNU_SOURCE
 #include <dlfcn.h>
+#include <stddef.h>
 
 #include "shim_counter.h"
 

@@ -29,7 +29,7 @@ bool HasLargeRequest(const Job& job) {
   std::size_t bytes = 0;
   for (const QueuedCommand& queued : job.commands) {
     for (const std::string& word : queued.words) {
-      bytes += kRequestCopies * (sizeof word + word.size());
+      bytes += kRequestCopies * (sizeof(std::string) + word.size());
       if (bytes > runtime::kSmallAccountBytes) return true;
     }
   }

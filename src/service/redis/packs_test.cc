@@ -58,9 +58,9 @@ class Packs : public OrderedTest {
     const std::int64_t index = random.Between(0, std::ssize(model) - 1);
     const auto at = model.begin() + index;
     if (kind < 5) {
-      const std::string pivot = *at;
-      Raw(*self, {"LINSERT", "l", front ? "BEFORE" : "AFTER", pivot,
-                  *model.insert(at + (front ? 0 : 1), draw())});
+      const std::string inserted = draw();
+      Raw(*self, {"LINSERT", "l", front ? "BEFORE" : "AFTER", *at, inserted});
+      model.insert(at + (front ? 0 : 1), inserted);
     } else if (kind < 7) {
       Raw(*self, {"LREM", "l", front ? "1" : "-1", *at});
       model.erase(at);

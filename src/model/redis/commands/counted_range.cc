@@ -36,7 +36,7 @@ void PrefetchNodeBytes(std::span<const std::byte> bytes) {
 /// Names of a sorted set begin with their score, which mostly decides without a call of memcmp.
 int CompareNames(std::string_view a, std::string_view b) {
   if (std::min(a.size(), b.size()) < sizeof(std::uint64_t)) return a.compare(b);
-  const std::uint64_t first = LoadFixed64(a.data()), second = LoadFixed64(b.data());
+  const std::uint64_t first = LoadFixed64(&a.front()), second = LoadFixed64(&b.front());
   if (first == second) return a.compare(b);
   return std::byteswap(first) < std::byteswap(second) ? -1 : 1;
 }
