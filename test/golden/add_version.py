@@ -154,7 +154,7 @@ SAGA = {
 
 
 def run(*words: str, stdin: str = "") -> str:
-    environment = {k: v for k, v in os.environ.items() if not k.startswith(("COTERIE_", "PG"))}
+    environment = {k: v for k, v in os.environ.items() if not k.startswith(("COTERIE_", "PG", "ETCDCTL_"))}
     done = subprocess.run(words, input=stdin, capture_output=True, encoding="utf-8", timeout=120,
                           env={**environment, **ENVIRONMENT})
     if done.returncode != 0:
