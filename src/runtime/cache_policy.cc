@@ -11,13 +11,15 @@ struct CacheKindInfo {
   std::string_view name;
   std::size_t weight;  ///< its part while several kinds are short of memory
 };
-// Redis's records weigh most, because each of their misses also makes the block cache look busy.
+// Redis's records and packed blocks weigh most, because their misses also make the block cache look
+// busy.
 constexpr auto kCacheKinds = std::to_array<CacheKindInfo>({{.name = "blocks", .weight = 4},
                                                            {.name = "keys", .weight = 2},
                                                            {.name = "redis_records", .weight = 8},
                                                            {.name = "cells", .weight = 3},
                                                            {.name = "registers", .weight = 1},
-                                                           {.name = "raft_log", .weight = 1}});
+                                                           {.name = "raft_log", .weight = 1},
+                                                           {.name = "packed", .weight = 8}});
 
 constexpr Duration kRecentUseLasts = 10s;
 constexpr Duration kGrowthLasts = 400ms;

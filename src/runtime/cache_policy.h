@@ -13,7 +13,15 @@
 namespace coterie::runtime {
 
 /// A new kind needs a name and a weight in cache_policy.cc.
-enum class CacheKind : std::uint8_t { kBlocks, kKeys, kRedisRecords, kCells, kRegisters, kRaftLog };
+enum class CacheKind : std::uint8_t {
+  kBlocks,
+  kKeys,
+  kRedisRecords,
+  kCells,
+  kRegisters,
+  kRaftLog,
+  kPacked
+};
 /// The label in metrics.
 std::string_view NameOf(CacheKind kind);
 

@@ -42,6 +42,10 @@ std::unique_ptr<Iterator> Engine::IterateHeads(std::string lower, std::string up
   return Iterate(std::move(lower), std::move(upper), view);
 }
 
+std::unique_ptr<Iterator> Engine::IteratePacked(std::string lower, std::string upper) const {
+  return Iterate(std::move(lower), std::move(upper));
+}
+
 std::unique_ptr<Ingestion> Engine::Ingest(SortedRecords records) {
   return std::make_unique<BatchIngestion>(*this, std::move(records));
 }

@@ -105,6 +105,16 @@ class ReadView {
   virtual ~ReadView() = default;
 };
 
+class PackedBlock;
+
+/// The records [begin, end) of a cached block (packed_block.h), and a position among them.
+struct PackedRecords {
+  const PackedBlock* block = nullptr;  ///< null: they are not cached
+  std::size_t begin = 0;
+  std::size_t at = 0;
+  std::size_t end = 0;
+};
+
 /// A position in the ordered map, within the bounds it was made with. Views are valid until it
 /// moves.
 class Iterator {
@@ -125,6 +135,11 @@ class Iterator {
   /// Returns those bytes, verified. After a cache miss the iterator stays valid, so that the caller
   /// can have further values fetched with it. Errors: as status.
   virtual Result<Buffer> ReadRest() { return Buffer(); }
+  /// The current record and its neighbours within the bounds, if they are in a cached block. They
+  /// stay valid until it moves otherwise than by MoveInBlock. Requires: Valid.
+  virtual PackedRecords packed() const { return {}; }
+  /// Moves to another record of packed().
+  virtual void MoveInBlock(std::size_t /*index*/) {}
   /// Why it stopped being Valid: ok at an end, kCorruptState or kIo on damage.
   virtual Status status() const = 0;
 };
@@ -157,6 +172,8 @@ class Engine {
   /// for.
   virtual std::unique_ptr<Iterator> IterateHeads(std::string lower, std::string upper,
                                                  const ReadView* view = nullptr) const;
+  /// As Iterate, but it reads and fills the Engine's cache of packed blocks, if there is one.
+  virtual std::unique_ptr<Iterator> IteratePacked(std::string lower, std::string upper) const;
   /// The first of the records whose keys are `prefix` and a version of eight bytes, in order;
   /// nullopt: there is none, which an Engine may know without a search. `prefix` must not be the
   /// beginning of other records' prefixes.
@@ -166,6 +183,9 @@ class Engine {
   };
   static constexpr std::size_t kVersionBytes = 8;
   virtual Result<std::optional<Record>> FirstVersion(std::string_view prefix) const;
+  /// FirstVersion without a copy, if a cached block has the answer: the record `at`, or none if
+  /// `at` equals `end`. It is valid until the next call of any Engine or Iterator of the reactor.
+  virtual PackedRecords PeekFirstVersion(std::string_view /*prefix*/) const { return {}; }
   /// Makes every batch written before this call durable. Without space it waits for some, and
   /// kDiskFull holds meanwhile.
   virtual runtime::Task<Status> Flush() = 0;

@@ -269,8 +269,8 @@ std::unique_ptr<storage::Iterator> RunView::Iterate(std::string lower, std::stri
     if (auto records = RunRecordsIn(run, lower, upper))
       sources.emplace_back(*stored_, run, std::move(*records));
   }
-  if (sources.empty()) return stored_->Iterate(std::move(lower), std::move(upper));
-  sources.emplace_back(stored_->Iterate(lower, upper));
+  if (sources.empty()) return stored_->IteratePacked(std::move(lower), std::move(upper));
+  sources.emplace_back(stored_->IteratePacked(lower, upper));
   return std::make_unique<RunMerge>(std::move(sources), std::move(lower), std::move(upper));
 }
 
@@ -291,6 +291,13 @@ Result<std::optional<storage::Engine::Record>> RunView::FirstVersion(
     newest = Record{std::move(version), layout::EncodeVersion(record->version())};
   }
   return newest;
+}
+
+storage::PackedRecords RunView::PeekFirstVersion(std::string_view prefix) const {
+  for (const txn::Run& run : meta_->runs()) {
+    if (IsCommitted(run) && SpanContains(run.keys(), UserKeyAt(prefix))) return {};
+  }
+  return stored_->PeekFirstVersion(prefix);
 }
 
 std::uint64_t RunView::ApproximateBytes(std::string_view lower, std::string_view upper) const {

@@ -28,6 +28,7 @@ class RunView final : public storage::Engine {
   std::unique_ptr<storage::Iterator> Iterate(std::string lower, std::string upper,
                                              const storage::ReadView* view) const override;
   Result<std::optional<Record>> FirstVersion(std::string_view prefix) const override;
+  storage::PackedRecords PeekFirstVersion(std::string_view prefix) const override;
   std::uint64_t ApproximateBytes(std::string_view lower, std::string_view upper) const override;
 
   Status Write(storage::Batch batch) override;
