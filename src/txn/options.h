@@ -47,6 +47,7 @@ struct Options {
   std::uint64_t coordinator = 0;
   /// It tells the leaders of its intents when it has committed. Needs Feature::kBatchedResolution.
   bool announces_commit = false;
+  bool key_lists = false;     ///< the cluster has Feature::kKeyLists
   bool sql_locks = false;     ///< the cluster has Feature::kSqlLocks
   bool span_commits = false;  ///< the cluster has Feature::kSpanCommits
   /// What is written at once: in a shard for good, and as a piece of something larger.
@@ -59,6 +60,8 @@ struct Options {
     /// of keys: it names them all.
     std::size_t staged_keys = 250;
     std::size_t staged_bytes = 16u << 10;
+    std::size_t list_entries = 8;      ///< so many keys or spans are read as a list
+    std::size_t exact_locks = 32'768;  ///< see LockPolicy::may_escalate
   } sizes{};
 };
 
@@ -87,6 +90,9 @@ struct LockPolicy {
   bool only_absent = false;
   Lock::Queue queue = Lock::BEHIND_ALL;
   std::uint32_t report_ms = 0;  ///< a conflict is to be known after so long; 0: within 200 ms
+  /// Of shared locks that only keep keys from being removed. Beyond Sizes::exact_locks they become
+  /// range locks, which have no limit (README.md, "Range locks").
+  bool may_escalate = false;
 };
 
 /// The transactions whose locks or intents keep one request waiting, each by its Id::number.
@@ -123,6 +129,8 @@ struct ScanPart {
   /// kReadCommitted, that the keys of the last such page are written by now, and that no other part
   /// is read together. It needs Feature::kSpanIntents.
   std::optional<LockMode> lock{};
+  /// The keys are not needed, so a page may be one item without a key (only_values.h).
+  bool only_values = false;
 };
 
 struct FixedTime;
