@@ -176,6 +176,7 @@ COT_METRIC(kBackupTime, kGauge, "coterie_backup_last_success_timestamp_seconds",
 COT_METRIC(kLaneRaftGroups, kGauge, "coterie_lane_raft_groups", "lane", "Raft groups on each reactor thread.")
 COT_METRIC(kReactorMoves, kCounter, "coterie_reactor_moves_total", "", "Replicas that were moved between reactor threads to balance their load.")
 COT_METRIC(kTransactionRequests, kCounter, "coterie_transaction_requests_total", "kind", "Requests that this node's transactions sent to range shards or their nodes: read, lock, check, write, clock or other.")
+COT_METRIC(kTransactionSkippedKeys, kCounter, "coterie_transaction_skipped_keys_total", "", "Deleted keys, and keys written after the time of the read, that range shards stepped over for this node's transactions.")
 COT_METRIC(kSqlRowsRead, kCounter, "coterie_sql_rows_read_total", "", "Table rows and index entries that shards read for the SQL sessions of this node.")
 COT_METRIC(kSqlRowsSent, kCounter, "coterie_sql_rows_sent_total", "", "Rows, index entries and partial aggregates that shards sent to the SQL sessions of this node.")
 COT_METRIC(kSqlSessions, kGauge, "coterie_sql_sessions", "state", "SQL sessions of this node: active, idle, idle_in_transaction or failed_transaction.")

@@ -15,6 +15,7 @@
 #include "base/prefix_end.h"
 #include "storage/rocks_garbage.h"
 #include "storage/rocks_read_pool.h"
+#include "storage/skip_count.h"
 #include "storage/skip_limit.h"
 #include "storage/uncached_scan.h"
 
@@ -165,6 +166,7 @@ class RocksReads::RangeIterator final : public Iterator {
     if (valid_) key_ = ViewOf(it_.key());
     const std::uint64_t skipped = passed.Beyond(std::exchange(live_steps_, 0));
     reads_.garbage_.OnRead(skipped);
+    SkipCount::Add(skipped);
     if (skipped <= RocksGarbage::kLongRun) return;
     const std::string_view bound = back ? lower_ : range_->upper;
     const std::string_view end = valid_ ? key_ : bound;

@@ -62,6 +62,12 @@ enum class Mutant {
   kSplitLosesOutcome,   ///< the right side of a split takes a committed run for a pending one
   kMergeLosesRuns,      ///< a merge takes in the records of runs, but not their outcomes
 
+  kDeadSpanMissesWrites,  ///< a dead span stays although one of its keys gets a value
+  kDeadSpanMissesRuns,    ///< the same if the value is in a committed run
+  kDeadSpanHidesPast,     ///< a read passes keys that were deleted after its time
+  kDeadSpanTakesLater,    ///< a key that was written after a read's time counts as dead
+  kDeadSpanJoinsEarly,    ///< joined dead spans get the earlier of their times
+
   kNoCommitMarker,        ///< an intent is resolved before its record, and leaves no proof
   kGrantOldValue,         ///< a lock that passes a committed intent returns the value below it
   kIgnoreConditions,      ///< a conditional write replaces a value

@@ -180,6 +180,8 @@ class OpenTransaction : public RangeTransaction {
   virtual clock::HybridTime at() const = 0;
   /// Its age.
   virtual clock::HybridTime began() const = 0;
+  /// How many keys without a value the shards have stepped over for its reads.
+  virtual std::uint64_t keys_skipped() const { return 0; }
   /// What is asked of it from now on must be done by then.
   virtual void SetDeadline(Instant deadline) = 0;
 

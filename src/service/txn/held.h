@@ -75,6 +75,7 @@ class Held final : public OpenTransaction, public LargeTransaction {
   }
   clock::HybridTime at() const override { return session_->at(); }
   clock::HybridTime began() const override { return session_->began(); }
+  std::uint64_t keys_skipped() const override { return session_->keys_skipped(); }
   void SetDeadline(Instant deadline) override { session_->SetDeadline(deadline); }
   std::uint64_t Pin(std::uint64_t pinned) override { return session_->Pin(pinned); }
   void Unpin(std::uint64_t number) override { session_->Unpin(number); }

@@ -14,7 +14,8 @@ class RequestCounters {
         checks_(metrics.counter(Metric::kTransactionRequests, {"check"})),
         writes_(metrics.counter(Metric::kTransactionRequests, {"write"})),
         clocks_(metrics.counter(Metric::kTransactionRequests, {"clock"})),
-        others_(metrics.counter(Metric::kTransactionRequests, {"other"})) {}
+        others_(metrics.counter(Metric::kTransactionRequests, {"other"})),
+        skipped_(metrics.counter(Metric::kTransactionSkippedKeys)) {}
 
   /// A batch counts once, as its first request.
   void Count(const txn::Request& request) {
@@ -29,6 +30,7 @@ class RequestCounters {
   }
   /// It goes to a node, and not to a shard.
   void CountClockExchange() { clocks_.Add(); }
+  void CountSkipped(const txn::Reply& reply) { skipped_.Add(reply.skipped()); }
 
  private:
   Counter& reads_;
@@ -37,6 +39,7 @@ class RequestCounters {
   Counter& writes_;
   Counter& clocks_;
   Counter& others_;
+  Counter& skipped_;
 };
 
 }  // namespace coterie::node

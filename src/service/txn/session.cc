@@ -184,6 +184,8 @@ void Session::Detach() {
 }
 
 void Session::Step(std::uint64_t call, const txn::Reply& reply) {
+  keys_skipped_ += reply.skipped();
+  owner_.counters_.CountSkipped(reply);
   if (!reply.items().empty() && core_.RequestOf(call) != nullptr && core_.may_end() &&
       !core_.deciding()) {
     if (Status room = memory_.ReserveReply(reply); !room) {

@@ -65,6 +65,7 @@ class Session final : public RangeTransaction {
   bool must_restart() const { return !failed_ && core_.fate() == txn::Fate::kRestart; }
   clock::HybridTime at() const { return core_.at(); }
   clock::HybridTime began() const { return clock::HybridTime(id_.began()); }
+  std::uint64_t keys_skipped() const { return keys_skipped_; }
 
   // As OpenTransaction has them.
   std::uint64_t Pin(std::uint64_t pinned) { return core_.Pin(pinned); }
@@ -235,6 +236,7 @@ class Session final : public RangeTransaction {
   SnapshotOnDemand snapshot_on_demand_ = SnapshotOnDemand::kNo;
   std::map<std::uint64_t, std::shared_ptr<const txn::FixedTime>> exported_;  // by time
   std::uint64_t commit_round_ = 0;
+  std::uint64_t keys_skipped_ = 0;
   std::vector<txn::Span> commit_spans_;  // that round must reach the majorities of their shards
   std::vector<std::string> written_;
   std::set<std::string> reclaiming_;  // prefixes

@@ -333,6 +333,7 @@ class PlanDescriber {
       out.actual.rows = hidden.actual.rows;
     }
     out.actual.rows_read += hidden.actual.rows_read;
+    out.actual.keys_skipped += hidden.actual.keys_skipped;
     out.actual.requests += hidden.actual.requests;
     out.actual.time = std::max(out.actual.time, hidden.actual.time);
     return out;

@@ -69,6 +69,8 @@ void AddStepLines(const ExplainedStep& step, const ExplainOptions& options, std:
   for (const ExplainProperty& detail : step.details) add(PropertyLine(detail));
   if (step.actual.rows_read > 0 || step.actual.requests > 0) {
     add(fmt::format("Rows Read: {}", step.actual.rows_read));
+    if (step.actual.keys_skipped > 0)
+      add(fmt::format("Keys Skipped: {}", step.actual.keys_skipped));
     add(fmt::format("Shard Requests: {}", step.actual.requests));
   }
   for (const ExplainedStep& child : step.children) AddStepLines(child, options, indent, out);
@@ -151,6 +153,7 @@ void AddStepJson(std::string_view name, const ExplainedStep& step, const Explain
     json.AddNumber("Actual Rows", fmt::format("{:.0f}", average.rows));
     json.AddNumber("Actual Loops", std::to_string(step.actual.loops));
     json.AddNumber("Rows Read", std::to_string(step.actual.rows_read));
+    json.AddNumber("Keys Skipped", std::to_string(step.actual.keys_skipped));
     json.AddNumber("Shard Requests", std::to_string(step.actual.requests));
   }
   if (!step.output.empty()) json.AddList("Output", step.output);

@@ -15,9 +15,11 @@ StepCounts Profile::CountsOf(const Plan& step) const {
 void Profile::Settle(const Work& work) {
   if (current_ != nullptr) {
     current_->rows_read += work.rows_read() - rows_read_;
+    current_->keys_skipped += work.keys_skipped() - keys_skipped_;
     current_->requests += work.rounds() - requests_;
   }
   rows_read_ = work.rows_read();
+  keys_skipped_ = work.keys_skipped();
   requests_ = work.rounds();
 }
 

@@ -16,6 +16,7 @@ struct StepCounts {
   std::uint64_t rows = 0;
   // Without those of the steps below it.
   std::uint64_t rows_read = 0;
+  std::uint64_t keys_skipped = 0;
   std::uint64_t requests = 0;
   // With those of the steps below it.
   Duration time{};
@@ -40,6 +41,7 @@ class Profile {
   std::unordered_map<const Plan*, StepCounts> steps_;
   StepCounts* current_ = nullptr;
   std::uint64_t rows_read_ = 0;  // the transaction's totals at the last Settle
+  std::uint64_t keys_skipped_ = 0;
   std::uint64_t requests_ = 0;
 };
 

@@ -122,6 +122,7 @@ void HideRowsRead(ExplainedStep* plan) {
     ExplainedStep& step = *left.back();
     left.pop_back();
     step.actual.rows_read = 0;
+    step.actual.keys_skipped = 0;
     step.actual.requests = 0;
     std::erase_if(step.details,
                   [](const ExplainProperty& one) { return one.name.starts_with("Rows Removed"); });
@@ -151,6 +152,7 @@ Task<SqlResult<std::vector<ExplainProperty>>> RunExplainedQuery(SqlSession* sess
   const runtime::Waits before = waits == nullptr ? runtime::Waits() : *waits;
   const std::size_t rounds = work->rounds();
   const std::uint64_t rows_read = work->rows_read();
+  const std::uint64_t keys_skipped = work->keys_skipped();
   const Instant begin = world.BootNow();
   const std::unique_ptr<Cursor> cursor = OpenPlan(*query->variant->plan, x, Frame{.row = &nothing});
   std::size_t rows = 0;
@@ -161,6 +163,9 @@ Task<SqlResult<std::vector<ExplainProperty>>> RunExplainedQuery(SqlSession* sess
   }
   std::vector<ExplainProperty> out = {ExplainedCount("Rows Read", work->rows_read() - rows_read),
                                       ExplainedCount("Shard Requests", work->rounds() - rounds)};
+  if (work->keys_skipped() > keys_skipped)
+    out.insert(out.begin() + 1,
+               ExplainedCount("Keys Skipped", work->keys_skipped() - keys_skipped));
   if (HasPolicies(query->uses)) out.clear();
   if (!summary) co_return out;
   out.push_back(ExplainedCount("Rows", rows));

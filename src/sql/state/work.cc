@@ -46,6 +46,7 @@ Work::~Work() {
 void Work::Restart(txn::Isolation isolation) {
   COT_ASSERT(!has_written_ && !has_locked() && marked_storages_.empty());
   for (Snapshot* one = newest_snapshot_; one != nullptr; one = one->older_) one->time_.reset();
+  skipped_earlier_ = keys_skipped();
   transaction_.reset();
   isolation_ = isolation;
   assumed_ = leased_ = newest_catalog_ = nullptr;
@@ -375,6 +376,7 @@ void Work::Know(const std::string& key, const std::optional<std::string>& value,
 void Work::Abandon() {
   over_ = true;
   CountDeadlock();
+  skipped_earlier_ = keys_skipped();
   transaction_.reset();
 }
 

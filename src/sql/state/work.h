@@ -333,6 +333,10 @@ class Work : public runtime::ListNode {
   std::uint64_t rows_read() const { return rows_read_; }
   /// How many rows, index entries and partial aggregates they have sent of those.
   std::uint64_t rows_sent() const { return rows_sent_; }
+  /// How many keys without a value they have stepped over.
+  std::uint64_t keys_skipped() const {
+    return skipped_earlier_ + (transaction_ == nullptr ? 0 : transaction_->keys_skipped());
+  }
   bool has_written() const { return has_written_; }
   bool has_locked() const { return locks_ > 0; }
   /// How many locks it has been granted, repeated ones too.
@@ -498,6 +502,7 @@ class Work : public runtime::ListNode {
   std::size_t locks_ = 0;
   std::size_t rounds_ = 0;
   std::uint64_t rows_read_ = 0;
+  std::uint64_t skipped_earlier_ = 0;  // for transactions that it has dropped
   std::uint64_t rows_sent_ = 0;
   Counter* read_metric_ = nullptr;  // both null until the first row
   Counter* sent_metric_ = nullptr;
