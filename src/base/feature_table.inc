@@ -168,6 +168,7 @@ COT_FEATURE(kSnsRegions, 12)  // new SNS topics have one of Amazon's regions in 
 COT_FEATURE(kSqlDatabaseOptions, 12)  // templates, locales and renames of databases
 COT_FEATURE(kSqlExtendedStatistics, 12)  // the objects of CREATE STATISTICS
 COT_FEATURE(kSqlBoundFields, 12)  // stored ROW() values and reg* literals follow their objects
+COT_FEATURE(kCqlStaleEntries, 12)  // a replica leaves stale entries out of a read
 COT_FEATURE(kSqlLocks, 12)  // table locks, and the waits for them and for advisory locks
 COT_FEATURE(kMovedRows, 12)  // the removal of a row says where an update has moved it
 COT_FEATURE(kKeyLists, 12)  // one request reads or locks a sorted list of keys
