@@ -52,6 +52,8 @@ struct Watched {
   std::string key;
   Objects::Version version;
 };
+/// Requires: `revision` is that of the state which `objects` reads.
+Objects::Version VersionToWatch(Objects& objects, std::string_view key, kv::Revision revision);
 
 /// Where a job comes from that another replica has sent to this one as the leader.
 struct JobOrigin {
