@@ -1,5 +1,5 @@
 set(txn_sources committing.cc confirming.cc departures.cc ingesting.cc lock_waits.cc locking.cc own_versions.cc page_locking.cc parts.cc reading.cc routes.cc sorted_block.cc span_deletion.cc spans.cc streaming.cc transaction.cc two_steps.cc unblocking.cc undoing.cc writes.cc)
-coterie_library(coterie_txn SOURCES ${txn_sources} DEPS coterie_base coterie_clock coterie_placement coterie_proto_coterie fmt::fmt)
+coterie_library(coterie_txn SOURCES ${txn_sources} key_list.cc list_reading.cc DEPS coterie_base coterie_clock coterie_placement coterie_proto_coterie fmt::fmt)
 
 # Transactions with participants outside of the cluster: one of three protocols each.
 set(commit_deps coterie_txn_two_phase_commit coterie_txn_three_phase_commit coterie_txn_paxos_commit)

@@ -42,7 +42,7 @@ void Transaction::Commit(clock::HybridTime now) {
   if (StreamsAtCommit()) BeginStream(writes_.all().begin()->first, now);
   if (streams()) return BeginFlush({}, Stage::kSealing);
   if (placed_) return Record();  // it was announced
-  if (writes_.empty()) return locked_.empty() ? End(Fate::kCommitted) : Check();
+  if (writes_.empty()) return HoldsLocks() ? Check() : End(Fate::kCommitted);
   // Snapshots that were taken while it was open must not include it.
   if (options_.isolation != Isolation::kSerializable && std::max(at_, floor_) != 0 &&
       !COT_TXN_MUTANT(kCommitsIntoSnapshot)) {
@@ -93,7 +93,7 @@ bool Transaction::AddRead(Write& write) const {
   const std::string& first = writes_.all().begin()->first;
   const std::string end = routes_.EndOf(first);
   const std::string& begin = routes_.BeginBefore(first + '\0');
-  if (locked_.size() > writes_.all().size() + kReadMax) return false;
+  if (locked_.size() > writes_.all().size() + kReadMax || !range_locks_.empty()) return false;
   const int most = write.locked_size() + kReadMax;
   for (const auto& [key, found] : locked_) {
     if (writes_.all().contains(key)) continue;

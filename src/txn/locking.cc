@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "base/assert.h"
+#include "base/coding.h"
 #include "txn/mutants.h"
 #include "txn/transaction.h"
 
@@ -23,12 +24,16 @@ Status Transaction::Lock(std::vector<std::string> keys, LockMode mode, IfLocked 
   const auto same = std::ranges::unique(keys);
   keys.erase(same.begin(), same.end());
   if (!keys.empty() && keys.front().empty()) return Fail(ErrorCode::kEmptyKey);
-  if (keys.size() > kLocksAtOnceMax || locked_.size() + keys.size() > kLocksMax) {
+  const std::size_t locks = locked_.size() + keys.size();
+  const bool as_ranges = options_.key_lists && next_policy_.may_escalate &&
+                         mode <= LockMode::kShared && locks > options_.sizes.exact_locks;
+  if (keys.size() > kLocksAtOnceMax || (locks > kLocksMax && !as_ranges)) {
     return Fail(ErrorCode::kTooManyOperations,
                 fmt::format("A transaction may lock at most {} keys, and {} in one request.",
                             kLocksMax, kLocksAtOnceMax));
   }
   locking_ = {.keys = std::move(keys), .mode = mode, .if_locked = if_locked, .taken = {}};
+  locking_.as_ranges = as_ranges;
   if (options_.sql_locks) locking_.policy = std::exchange(next_policy_, {});
   LockOn();
   return Ok();
@@ -74,6 +79,7 @@ void Transaction::LockOn() {
                                                              : txn::Lock::SKIP);
   lock.set_at(at_);
   lock.set_end(locking_.end);
+  lock.set_as_ranges(locking_.as_ranges);
   ApplyPolicy(lock);
   while (locking_.next < locking_.keys.size() &&
          (end.empty() || locking_.keys[locking_.next] < end)) {
@@ -120,6 +126,8 @@ void Transaction::OnLocked(const Reply& reply) {
     std::string grant = n < reply.keys_size() ? reply.keys(n) : "";  // older leaders name none
     if (item.unlocked()) {
       locking_.unlocked.push_back(item.key());
+    } else if (locking_.as_ranges) {
+      if (!item.own()) NoteRangeLock(item.key(), grant);
     } else if (!item.own() && !Note(item, std::move(grant), reply.at())) {
       return End(Fate::kRestart);
     }
@@ -160,6 +168,12 @@ bool Transaction::Note(const Item& item, std::string grant, std::uint64_t at) {
   known = found;
   known.upgraded = !fresh;
   return true;
+}
+
+void Transaction::NoteRangeLock(const std::string& key, std::string_view grant) {
+  Span& span = range_locks_[{routes_.ShardOf(key), GetBigEndian64(grant).value_or(UINT64_MAX)}];
+  if (span.begin().empty() || key < span.begin()) span.set_begin(key);
+  if (key >= span.end()) span.mutable_end()->assign(key).push_back('\0');
 }
 
 bool Transaction::Keeps(std::string_view key) const {
@@ -231,7 +245,8 @@ void Transaction::OnTold(Job job, const Reply& reply) {
   if (LocksNothing() && job.then->request.has_write()) return End(Fate::kRestart);
   if (here == 0 && !OnBlockerLives(*job.then, reply)) return Send(std::move(*job.then));
   // Who holds nothing is waited for by nobody.
-  if ((locked_.empty() && !placed_ && pages_.asked == 0) || COT_TXN_MUTANT(kNoCircles)) {
+  if ((!HoldsLocks() && !locking_.as_ranges && !placed_ && pages_.asked == 0) ||
+      COT_TXN_MUTANT(kNoCircles)) {
     return Send(std::move(*job.then));
   }
   for (const Owner& owner : reply.waits()) {
@@ -325,6 +340,8 @@ Item Transaction::ItemOf(const std::string& key, const Found& found) {
 /// they do before it sees anything of a later time (MoveTo): that must go with what it has locked.
 void Transaction::Check() {
   stage_ = Stage::kChecking;
+  for (const auto& [grant, span] : range_locks_)
+    LookAgain(span, grant.second, std::max(commit_at_, at_), Refresh::RANGE_LOCKS);
   check_from_.clear();
   checked_all_ = false;
   CheckSome();

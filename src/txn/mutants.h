@@ -39,6 +39,12 @@ enum class Mutant {
   kPassBlindly,        ///< what was prepared is read past, be it committed by now
   kPresumeDead,        ///< an inquiry takes a transaction that lives for aborted
 
+  kListPassesIntents,  ///< a list is read without regard to intents
+  kListReadsNewest,    ///< a list returns versions that are later than its time
+  kListLeavesNoMarks,  ///< a leader forgets that the keys of a list were read
+  kListForgetsReads,   ///< a coordinator does not refresh them
+  kTrustsRangeLocks,   ///< a commit does not notice that its range locks were lost
+
   kGrantsCancelledLock,   ///< a request that its transaction has cancelled is granted later
   kLateUnlockReleases,    ///< a late Unlock releases a lock that was taken again
   kForgetsUnlockedReads,  ///< a commit does not check a lock's value once it is free

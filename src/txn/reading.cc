@@ -66,6 +66,7 @@ void Transaction::SwapReadTime(ReadTime& other) {
 void Transaction::AdvanceTo(clock::HybridTime at) {
   COT_ASSERT(stage_ == Stage::kOpen && options_.as_of.value == 0);
   asked_.clear();
+  list_ = {};
   MoveTo(at.value, Stage::kReading);
 }
 
@@ -79,15 +80,19 @@ void Transaction::FixTime(std::shared_ptr<const FixedTime> time) {
 void Transaction::Read(std::vector<ScanPart> parts, clock::HybridTime now) {
   COT_ASSERT(stage_ == Stage::kOpen && !parts.empty());
   asked_.clear();
+  asked_.reserve(parts.size());
   for (ScanPart& part : parts) {
     const bool open = part.end.empty() || part.begin < part.end;
     asked_.push_back({.part = std::move(part), .open = open});
   }
-  if (Meet()) return;
+  const bool meets = Meet();
+  ListParts();
+  if (meets) return;
   const ShardId first = FirstShardOf(asked_.front().part);
-  const bool apart = std::ranges::any_of(
-      asked_, [&](const Asked& asked) { return FirstShardOf(asked.part) != first; });
-  if (at_ == 0 && apart) at_ = statement_at_ = now.value;
+  const bool apart = at_ == 0 && std::ranges::any_of(asked_, [&](const Asked& asked) {
+                       return FirstShardOf(asked.part) != first;
+                     });
+  if (apart) at_ = statement_at_ = now.value;
   ReadOn();
 }
 
@@ -143,6 +148,7 @@ void Transaction::OnMet(const Job& job, const Reply& reply) {
 
 void Transaction::ReadOn() {
   stage_ = Stage::kReading;
+  AskForLists();
   for (std::size_t n = 0; n < asked_.size(); ++n) {
     if (asked_[n].open) AskFor(n);
   }
@@ -163,12 +169,9 @@ void Transaction::AskFor(std::size_t part) {
     span.set_end(std::string(FirstEnd(wanted.end, routes_.EndOf(wanted.begin))));
   }
   job.shard = routes_.ShardOf(span.begin());
-  *read.mutable_id() = id_;
+  SetReader(read);
   read.set_limit(wanted.limit);
-  // A snapshot that is older than all its intents reads like one of a transaction that has none.
-  const bool has_intents = streams() && (view_.before == 0 || view_.before > oldest_flushed_);
-  read.set_own(has_intents);
-  if (has_intents && view_.before <= newest_flushed_) read.set_own_before(view_.before);
+  const bool has_intents = read.own();
   const auto* const written = OwnWalk(writes_.all(), span, wanted.reverse).Get();
   bool own = has_intents || written != nullptr;
   // A few writes do not keep a long scan's program from the rows before them.
@@ -181,11 +184,25 @@ void Transaction::AskFor(std::size_t part) {
   if (!own && wanted.program != nullptr) read.set_program(*wanted.program);
   if (!own && wanted.lock) AddPageLock(*wanted.lock, job);
   job.read_ahead = wanted.read_ahead && !own;
+  SendRead(std::move(job));
+}
+
+void Transaction::SetReader(txn::Read& read) const {
+  *read.mutable_id() = id_;
+  // A snapshot that is older than all its intents reads like one of a transaction that has none.
+  const bool has_intents = streams() && (view_.before == 0 || view_.before > oldest_flushed_);
+  read.set_own(has_intents);
+  if (has_intents && view_.before <= newest_flushed_) read.set_own_before(view_.before);
+}
+
+void Transaction::SendRead(Job job) {
+  txn::Read& read = *job.request.mutable_read();
   read.set_at(at_);
   const auto seen = seen_.find(job.shard);
   if (seen != seen_.end()) read.set_seen(seen->second);
   if (fixed_ && fixed_->uncertain_upto != 0) read.set_seen(fixed_->uncertain_upto);
-  if (fixed_ && (!fixed_->covers || fixed_->covers(span)) && !COT_TXN_MUTANT(kSnapshotMoves)) {
+  if (fixed_ && (!fixed_->covers || fixed_->covers(read.span())) &&
+      !COT_TXN_MUTANT(kSnapshotMoves)) {
     if (fixed_->has_unreachable_shard && !COT_TXN_MUTANT(kIgnoresLostRecords)) {
       read.set_seen(fixed_->at);
     } else {
@@ -227,7 +244,11 @@ void Transaction::OnRead(const Job& job, const Reply& reply) {
   } else {
     if (at_ == 0) at_ = statement_at_ = reply.at();
     if (reply.page_locked()) NoteLockedPage(job.request.read(), reply);
-    TakeIn(asked_[job.part], job.request.read().span(), reply);
+    if (job.request.read().list().empty()) {
+      TakeIn(asked_[job.part], job.request.read().span(), reply);
+    } else {
+      TakeInList(job.part, reply);
+    }
   }
   if (needed_ > 0) return;
   if (later_ != 0) return MoveTo(std::exchange(later_, 0), Stage::kReading);
@@ -286,11 +307,14 @@ void Transaction::Overlay(Asked& asked, Span& covered,
   }
 }
 
+bool Transaction::RemembersReads() const {
+  return options_.isolation != Isolation::kReadCommitted && options_.as_of.value == 0 &&
+         !KeepsSnapshot() && !view_.is_private;
+}
+
 /// What a lock keeps as it is need not be looked at again; nor what is not promised to stay.
 void Transaction::Remember(const Span& span) {
-  if (options_.isolation == Isolation::kReadCommitted || options_.as_of.value != 0) return;
-  if (KeepsSnapshot()) return;
-  if (view_.is_private || (span.begin() == span.end() && !span.end().empty())) return;
+  if (!RemembersReads() || (span.begin() == span.end() && !span.end().empty())) return;
   if (IsOneKey(span) && Keeps(span.begin())) return;
   if (!read_.empty() && !span.begin().empty() && read_.back().end() == span.begin()) {
     read_.back().set_end(span.end());

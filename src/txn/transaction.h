@@ -16,6 +16,7 @@
 #include "clock/hybrid.h"
 #include "coterie/txn.pb.h"
 #include "txn/bulk_writes.h"
+#include "txn/key_list.h"
 #include "txn/options.h"
 #include "txn/routes.h"
 #include "txn/writes.h"
@@ -61,6 +62,13 @@ class Transaction {
   /// Its own writes included, once the read is done.
   std::vector<ScanPage> TakePages();
   ScanPage TakePage() { return std::move(TakePages().front()); }
+  /// Whether so many keys are to be read by ReadKeys.
+  bool ReadsAsList(std::size_t entries) const {
+    return options_.key_lists && entries >= options_.sizes.list_entries;
+  }
+  /// As Read, of single keys in any order. TakeValues then has a value for each.
+  void ReadKeys(std::vector<std::string> keys, clock::HybridTime now);
+  std::vector<std::optional<std::string>> TakeValues();
   /// Whether nobody has written in `spans` after `since`, up to what it reads; `same` says so when
   /// that is known. Requires: it has read them.
   void Compare(const std::vector<Span>& spans, clock::HybridTime since);
@@ -371,9 +379,14 @@ class Transaction {
   ShardId FirstShardOf(const ScanPart& part) const;
   void ReadOn();
   void AskFor(std::size_t part);
+  /// Names the transaction, and which of its intents count.
+  void SetReader(txn::Read& read) const;
+  /// Sets the times of the job's Read, and sends it.
+  void SendRead(Job job);
   void OnRead(const Job& job, const Reply& reply);
   void TakeIn(Asked& asked, Span covered, const Reply& reply);
   void Overlay(Asked& asked, Span& covered, const google::protobuf::RepeatedPtrField<Item>& found);
+  bool RemembersReads() const;
   void Remember(const Span& span);
   bool KeepsSnapshot() const { return fixed_ && options_.isolation == Isolation::kSnapshot; }
   void MoveTo(std::uint64_t at, Stage next);
@@ -382,7 +395,20 @@ class Transaction {
   void OnRefreshed(Job job, const Reply& reply);
   void GoOn();
 
+  // list_reading.cc
+  /// Chooses the parts that are read as a list.
+  void ListParts();
+  ListEntry EntryOf(std::size_t number) const;
+  void AskForLists();
+  /// `first`: the place of the request's first entry in ListRead::pending.
+  void TakeInList(std::size_t first, const Reply& reply);
+  /// False: the entry is left to an ordinary read.
+  bool TakeListedKey(std::size_t number, const ListResult& result);
+  static bool TakeListedPage(Asked& asked, const ListResult& result);
+
   // locking.cc
+  void NoteRangeLock(const std::string& key, std::string_view grant);
+  bool HoldsLocks() const { return !locked_.empty() || !range_locks_.empty(); }
   void LockOn();
   void OnLocked(const Reply& reply);
   void AskOn(Job blocked, std::unique_ptr<Search> search);
@@ -393,7 +419,7 @@ class Transaction {
   /// Others may be in its way for as long as somebody thinks. It had better begin anew, and lock:
   /// who does that says how long to wait, and may give up.
   bool LocksNothing() const {
-    return options_.isolation == Isolation::kSerializable && locked_.empty() && !streams();
+    return options_.isolation == Isolation::kSerializable && !HoldsLocks() && !streams();
   }
   /// Whether nobody else changes what the key holds.
   bool Keeps(std::string_view key) const;
@@ -524,6 +550,7 @@ class Transaction {
   Verdict verdict_;
 
   std::vector<Asked> asked_;
+  ListRead list_;
   std::uint64_t later_ = 0;  // some of that can be read then, or later
   std::size_t late_commits_ = 0;
   std::uint64_t met_ = 0;
@@ -537,6 +564,7 @@ class Transaction {
     LockMode mode{};
     IfLocked if_locked{};
     bool refused = false;
+    bool as_ranges = false;
     LockPolicy policy{};
     std::vector<std::string> unlocked{};  // read by the last request
     std::vector<LockedKey> taken;
@@ -547,6 +575,8 @@ class Transaction {
   std::uint64_t lock_epoch_ = 0;  // see Unlock.epoch
   bool in_session_ = false;
   FingerMap<Found> locked_;
+  // By shard and grant: from the first key to the last.
+  std::map<std::pair<ShardId, std::uint64_t>, Span> range_locks_;
   struct LockUndo {
     std::string key;
     std::optional<Found> before;  // nullopt: it was not locked

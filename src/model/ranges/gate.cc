@@ -129,6 +129,7 @@ Result<Gate::Decision> Gate::Decide(const txn::Request& request, HybridTime now)
   if (!stays && !COT_TXN_MUTANT(kReadWhileSplit)) return Decision{.what = Do::kWait};
   switch (request.ask_case()) {
     case txn::Request::kRead:
+      if (!request.read().list().empty()) return DecideList(request.read(), now);
       return OfReader(Decide(request.read(), now), request);
     case txn::Request::kRefresh:
       return OfReader(Decide(request.refresh()), request);
@@ -220,6 +221,7 @@ Result<Gate::Decision> Gate::Decide(const txn::Read& read, HybridTime now) {
 
 Result<Gate::Decision> Gate::Decide(const txn::Refresh& refresh) {
   if (refresh.purpose() == txn::Refresh::ADVANCE) return Decision();  // the request's clock does it
+  if (refresh.purpose() == txn::Refresh::RANGE_LOCKS) return CheckRangeLocks(refresh);
   if (refresh.purpose() == txn::Refresh::OWNERS) {
     COT_ASSIGN(txn::Reply owners, ListIntentOwners(store_, refresh.span()));
     return Decision{.reply = std::move(owners)};
@@ -247,6 +249,9 @@ Result<Gate::Decision> Gate::Decide(const txn::Write& write, HybridTime now) {
     }
     const bool takes_row = mutation.removed() || !mutation.departures().empty();
     const txn::LockMode mode = takes_row ? txn::LockMode::kExclusive : txn::LockMode::kNoKeyUpdate;
+    const txn::Owner* const range =
+        takes_row ? locks_.RangeInTheWay(mutation.key(), write.owner().id()) : nullptr;
+    if (range != nullptr) return WaitFor(mutation.key(), *range);
     const txn::Owner* const holder = locks_.HolderBut(mutation.key(), write.owner().id(), mode);
     if (holder == nullptr) continue;
     COT_ASSIGN(const bool lost, HasLost(write));
@@ -344,10 +349,26 @@ Result<std::optional<Gate::Decision>> Gate::LookAgain(const txn::Write& write, s
 // once it has them all.
 Result<Gate::Decision> Gate::Decide(const txn::Lock& lock, HybridTime now) {
   const txn::Id& id = lock.owner().id();
-  const bool waits = lock.if_locked() == txn::Lock::WAIT;
-  const txn::LockMode mode = ModeOf(lock);
   std::vector<const std::string*> free;
   txn::Reply reply;
+  COT_ASSIGN(std::optional<Decision> blocked, FindFreeKeys(lock, now, free, reply));
+  if (lock.as_ranges()) {
+    locks_.ranges().Take(lock.owner(), free, now);
+    for (const std::string* key : free) locks_.LeaveLine(*key, id);
+  }
+  if (blocked) return std::move(*blocked);
+  reply.set_at(lock.at() == 0 ? now.value : lock.at());
+  for (const std::string* key : free) COT_TRY(Grant(lock, *key, now, reply));
+  MarkLocked(free, HybridTime(reply.at()), id);
+  return Decision{.reply = std::move(reply)};
+}
+
+Result<std::optional<Gate::Decision>> Gate::FindFreeKeys(const txn::Lock& lock, HybridTime now,
+                                                         std::vector<const std::string*>& free,
+                                                         txn::Reply& reply) {
+  const txn::Id& id = lock.owner().id();
+  const bool waits = lock.if_locked() == txn::Lock::WAIT;
+  const txn::LockMode mode = ModeOf(lock);
   for (const std::string& key : lock.keys()) {
     if (IsUnsettled(key, UINT64_MAX)) return Decision{.what = Do::kWait};
     const Locks::SpanLock* const span = locks_.SpanInTheWay(key, lock.owner());
@@ -374,9 +395,16 @@ Result<Gate::Decision> Gate::Decide(const txn::Lock& lock, HybridTime now) {
       }
       in_the_way = &intent->owner();
     }
+    if (in_the_way == nullptr && mode == txn::LockMode::kExclusive && !lock.has_only_absent()) {
+      in_the_way = locks_.RangeInTheWay(key, id);
+      if (in_the_way != nullptr && waits) {
+        locks_.LeaveLine(key, id);  // or shared locks would queue behind it
+        return WaitFor(key, *in_the_way);
+      }
+    }
     if (in_the_way == nullptr) {
       free.push_back(&key);
-      if (waits && !own) locks_.Take(key, lock.owner(), mode, now);
+      if (waits && !own && !lock.as_ranges()) locks_.Take(key, lock.owner(), mode, now);
       continue;
     }
     if (!waits && (!intent || own)) {
@@ -392,10 +420,7 @@ Result<Gate::Decision> Gate::Decide(const txn::Lock& lock, HybridTime now) {
     locks_.StandInLine(key, lock.owner(), mode, now);
     return decision;
   }
-  reply.set_at(lock.at() == 0 ? now.value : lock.at());
-  for (const std::string* key : free) COT_TRY(Grant(lock, *key, now, reply));
-  MarkLocked(free, HybridTime(reply.at()), id);
-  return Decision{.reply = std::move(reply)};
+  return std::nullopt;
 }
 
 // Many keys get one mark. That only moves writers of the keys in between to a later time.
@@ -429,7 +454,11 @@ Status Gate::Grant(const txn::Lock& lock, const std::string& key, HybridTime now
     item.set_value(own->value());
     return Ok();
   }
-  reply.add_keys(own ? "" : GrantOf(locks_.Take(key, lock.owner(), ModeOf(lock), now)));
+  if (lock.as_ranges()) {
+    reply.add_keys(GrantOf(locks_.ranges().GrantedAt(lock.owner().id())));
+  } else {
+    reply.add_keys(own ? "" : GrantOf(locks_.Take(key, lock.owner(), ModeOf(lock), now)));
+  }
   COT_ASSIGN(item, NewestCommitted(key));
   item.set_own(own.has_value());
   reply.set_at(std::max(reply.at(), item.since() + 1));

@@ -69,7 +69,10 @@ class Gate {
   /// Takes over those locks. Requires: no leader has served the keys since they were handed over.
   void Inherit(const txn::Request& handover) { locks_.Inherit(handover.many()); }
   /// Keys that were another shard's are this one's now; all reads there were earlier than `now`.
-  void Widen(const txn::Span& span, HybridTime now) { read_.Add(span, now, {}); }
+  void Widen(const txn::Span& span, HybridTime now) {
+    read_.Add(span, now, {});
+    locks_.ranges().Clear();  // their grants would vouch for the other shard's ranges too
+  }
 
  private:
   Result<Decision> Decide(const txn::Read& read, HybridTime now);
@@ -82,6 +85,11 @@ class Gate {
   /// not wait for its turn.
   Result<bool> HasLost(const txn::Write& write) const;
   Result<Decision> Decide(const txn::Lock& lock, HybridTime now);
+  /// Adds to `free` the keys that it can have. nullopt: it need neither wait nor fail for the
+  /// others.
+  Result<std::optional<Decision>> FindFreeKeys(const txn::Lock& lock, HybridTime now,
+                                               std::vector<const std::string*>& free,
+                                               txn::Reply& reply);
   /// Adds a key to the answer to a Lock.
   Status Grant(const txn::Lock& lock, const std::string& key, HybridTime now, txn::Reply& reply);
   Result<Decision> DecideSpanLock(const txn::Lock& lock, HybridTime now);
@@ -99,6 +107,10 @@ class Gate {
   void MarkLocked(const std::vector<const std::string*>& keys, HybridTime at, const txn::Id& id);
   Decision Answered(txn::Reply reply, const txn::Span& span, std::uint64_t at,
                     const txn::Id& reader, bool reverse = false);
+
+  // gate_lists.cc
+  Result<Decision> DecideList(txn::Read read, HybridTime now);
+  Decision CheckRangeLocks(const txn::Refresh& check);
 
   // gate_lock_policy.cc
   /// Decides on locks of single keys, with their epoch and their txn::LockPolicy.

@@ -3,6 +3,8 @@
 #include <chrono>
 #include <cmath>
 
+#include "txn/key_list.h"
+
 namespace coterie::ranges {
 
 namespace {
@@ -32,6 +34,13 @@ void Load::Note(std::string_view key, bool writes, Instant now) {
     }
   }
   if (now_.requests % kEvery == 0) Compare(key);
+}
+
+void Load::NoteList(std::string_view list, Instant now) {
+  constexpr std::size_t kEntriesOfRequest = 64;
+  const auto entries = txn::ParseList(list);
+  for (std::size_t n = kEntriesOfRequest; entries && n < entries->size(); n += kEntriesOfRequest)
+    Note((*entries)[n].begin, /*writes=*/false, now);
 }
 
 // Samples are taken in turn, so that each is compared for long enough, and none for ever.

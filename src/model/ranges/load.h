@@ -18,6 +18,8 @@ class Load {
  public:
   /// A request about `key` and what lies behind it.
   void Note(std::string_view key, bool writes, Instant now);
+  /// Adds what a Read.list costs beyond one request.
+  void NoteList(std::string_view list, Instant now);
   /// A request came from a coordinator on `node`.
   void NoteOrigin(NodeId node) { ++now_.origins[node]; }
   /// Fills in what is known of the last seconds.

@@ -140,12 +140,17 @@ txn::Many Locks::Export(std::string_view from, const std::set<std::uint64_t>& en
     for (auto& [grant, lock] : locks) *all.add_requests()->mutable_lock() = std::move(lock);
   }
   pages_.Export(from, kExportBytesMax, all);
+  ranges_.Export(kExportBytesMax / 4, all);
   return all;
 }
 
 void Locks::Inherit(const txn::Many& locks) {
   for (const txn::Request& one : locks.requests()) {
     const txn::Lock& lock = one.lock();
+    if (lock.as_ranges()) {
+      ranges_.Inherit(lock);
+      continue;
+    }
     for (const std::string& key : lock.keys()) {
       if (lock.end().empty()) {
         Take(key, lock.owner(), ModeOf(lock), HybridTime(lock.at()));
@@ -285,8 +290,21 @@ const Locks::SpanLock* Locks::SpanInTheWay(std::string_view key, const txn::Owne
   return nullptr;
 }
 
+const txn::Owner* Locks::RangeInTheWay(std::string_view key, const txn::Id& who) const {
+  const txn::Owner* const holder = ranges_.HolderBut(key, who);
+  if (holder == nullptr) return nullptr;
+  // A key that it has held all along is not among those that the range stands for.
+  const auto is_exclusive = [&](const Place& place) {
+    return place.mode == txn::LockMode::kExclusive && txn::IsSame(place.who->id(), who);
+  };
+  const auto found = keys_.find(key);
+  return found != keys_.end() && std::ranges::any_of(found->second.holders, is_exclusive) ? nullptr
+                                                                                          : holder;
+}
+
 bool Locks::HasOthersIn(const txn::Span& span, const txn::Id& who) const {
-  return pages_.HasOthersIn(span, who) || !KeysOfOthersIn(span, who, 1).empty();
+  return pages_.HasOthersIn(span, who) || ranges_.HasOthersIn(span, who) ||
+         !KeysOfOthersIn(span, who, 1).empty();
 }
 
 std::vector<std::string> Locks::KeysOfOthersIn(const txn::Span& span, const txn::Id& who,
@@ -302,6 +320,7 @@ std::vector<std::string> Locks::KeysOfOthersIn(const txn::Span& span, const txn:
 
 std::vector<std::string> Locks::Release(const txn::Id& who) {
   pages_.Release(who);
+  ranges_.Release(who);
   for (const SpanLock& held : spans_) {
     // Waiters are woken by the span's first key.
     if (txn::IsSame(held.who.id(), who)) of_[who.number()].insert(held.span.begin());
@@ -326,6 +345,7 @@ void Locks::Clear() {
   of_.clear();
   spans_.clear();
   pages_.Clear();
+  ranges_.Clear();
 }
 
 }  // namespace coterie::ranges

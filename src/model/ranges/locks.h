@@ -15,6 +15,7 @@
 #include "clock/hybrid.h"
 #include "coterie/txn.pb.h"
 #include "model/ranges/page_locks.h"
+#include "model/ranges/range_locks.h"
 #include "txn/options.h"
 
 namespace coterie::ranges {
@@ -80,6 +81,9 @@ class Locks {
   /// At most so many of the keys in the span that others hold, apart from those of pages.
   std::vector<std::string> KeysOfOthersIn(const txn::Span& span, const txn::Id& who,
                                           std::size_t most) const;
+  /// Another transaction whose range lock keeps `who` from removing the key; null: none.
+  const txn::Owner* RangeInTheWay(std::string_view key, const txn::Id& who) const;
+  RangeLocks& ranges() { return ranges_; }
   PageLocks& pages() { return pages_; }
   const PageLocks& pages() const { return pages_; }
 
@@ -112,6 +116,7 @@ class Locks {
   std::map<std::uint64_t, std::set<std::string>> of_;  // by the number of a transaction
   std::vector<SpanLock> spans_;
   PageLocks pages_;
+  RangeLocks ranges_;
   std::map<std::uint64_t, std::uint64_t> epochs_;  // by the number of a transaction
   std::deque<std::uint64_t> epoch_order_;          // its keys, the oldest first
   std::shared_ptr<const txn::Owner> last_owner_;

@@ -379,6 +379,7 @@ Result<Reply> Store::ListIntents(const txn::Id& id, const txn::Span& span,
 }
 
 Result<Reply> Store::Read(const txn::Read& read) const {
+  if (!read.list().empty()) return ReadList(read);
   if (!read.own()) return ReadVersions(read, nullptr);
   OwnIntents own;
   COT_ASSIGN(Reply reply, ReadVersions(read, &own));

@@ -20,6 +20,7 @@
 #include "model/ranges/run_view.h"
 #include "model/ranges/write_tracker.h"
 #include "model/state_machine.h"
+#include "txn/key_list.h"
 
 namespace coterie::ranges {
 
@@ -80,6 +81,14 @@ class Store final : public model::StateMachine {
   /// beginning; LATER: something newer than `at` is there that was written by `seen`; CHANGED: `at`
   /// is before the history. Requires: `at` and `seen` are set. Errors: kCorruptState, kIo.
   Result<txn::Reply> Read(const txn::Read& read) const;
+  /// The entries of Read.list that begin within its span. Error: kMalformed.
+  static Result<std::vector<txn::ListEntry>> EntriesOf(const txn::Read& read);
+  /// Read, of a list: DONE or CHANGED. `ordinary` reads an entry that has more than settled
+  /// versions.
+  using EntryReader = std::function<Result<txn::Reply>(const txn::Read&)>;
+  Result<txn::Reply> ReadList(const txn::Read& read, std::span<const txn::ListEntry> entries,
+                              const EntryReader& ordinary) const;
+  Result<txn::Reply> ReadList(const txn::Read& read) const;
   /// Lowers the size of the pages of reads with txn::kOnlyValues.
   void LimitScanPages(std::size_t bytes) { scan_page_bytes_ = bytes; }
   /// As Read: DONE, BLOCKED, or CHANGED.

@@ -298,6 +298,7 @@ runtime::Task<Result<txn::Reply>> RangeGroup::LeadMany(txn::Request together, Te
 runtime::Task<Result<txn::Reply>> RangeGroup::Answer(txn::Request request, Term term, Instant came,
                                                      Instant deadline) {
   NoteOldReader(request);
+  if (!request.read().list().empty()) load_.NoteList(request.read().list(), came);
   std::uint64_t hurried = 0;  // the transaction that was told last that it is waited for
   Instant unlocked = came;    // who has stood in line for long may only now meet an intent
   // A decision on a write or a lock changes the gate, so it cannot be dropped after a cache miss.

@@ -92,6 +92,15 @@ runtime::Task<Result<std::optional<std::string>>> Session::Get(std::string key) 
 
 runtime::Task<Result<std::vector<std::optional<std::string>>>> Session::GetMany(
     std::vector<std::string> keys) {
+  if (core_.ReadsAsList(keys.size()) && keys.size() <= kPartsMax && known_.empty()) {
+    COT_CO_TRY(Usable());
+    if (needs_snapshot()) COT_CO_TRY(co_await FixSnapshotBefore(keys.front()));
+    runtime::Waits* const waits = co_await runtime::CurrentWaits();
+    const runtime::Span traced(owner_.host_.world.executor(), waits, "txn read");
+    core_.ReadKeys(std::move(keys), owner_.Tick());
+    COT_CO_TRY(co_await Drive());
+    co_return core_.TakeValues();
+  }
   std::vector<std::optional<std::string>> values(keys.size());
   std::vector<ScanPart> parts;
   std::vector<std::size_t> places;  // of their values

@@ -44,6 +44,7 @@ std::shared_ptr<Session> Transactions::NewSession(std::string keyspace, std::uin
   id.set_number(NewNumber());
   if (AllKnowLocks()) options.coordinator = host_.self.value;
   const std::uint32_t version = host_.control.map()->active_version;
+  options.key_lists = HasFeature(version, Feature::kKeyLists);
   options.sql_locks = HasFeature(version, Feature::kSqlLocks);
   options.announces_commit = HasFeature(version, Feature::kBatchedResolution);
   options.span_commits = HasFeature(version, Feature::kSpanCommits);

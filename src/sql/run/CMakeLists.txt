@@ -5,7 +5,7 @@ coterie_library(coterie_sql_run
           sort_prefix.cc sql_function.cc statement_budget.cc subquery_cache.cc table_stream.cc table_writer.cc text_search.cc uniqueness.cc
           window.cc aggregate/group_input.cc aggregate/group_states.cc aggregate/running_aggregate.cc aggregate/sorted_group.cc
           aggregate/user_aggregate_state.cc constraints/conditional_keys.cc constraints/deferrable_unique.cc constraints/deferred_keys.cc
-          constraints/exclusion.cc constraints/exclusion_layout.cc constraints/postponed_keys.cc constraints/set_constraints.cc
+          constraints/exclusion.cc constraints/exclusion_layout.cc constraints/foreign_key_parts.cc constraints/parent_checks.cc constraints/postponed_keys.cc constraints/set_constraints.cc
           constraints/type_checks.cc join/hash_join.cc join/hash_probe.cc join/join_key.cc join/join_table.cc join/lookup_join.cc
           join/loop_join.cc join/memoize.cc join/runtime_filter.cc scan/append.cc scan/found_row.cc scan/inverted_scan.cc scan/point_read.cc
           scan/posting_merge.cc scan/posting_reader.cc scan/pushed_expression.cc scan/pushed_scan.cc scan/row_fetcher.cc scan/span_reader.cc

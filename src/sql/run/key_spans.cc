@@ -27,7 +27,7 @@ Task<SqlResult<std::vector<KeySpan>>> SpansOf(const TableScan* plan, Execution* 
 
 std::size_t RowsAtOnce(Execution& x) {
   constexpr std::size_t kBytes = 8u << 20;
-  static constexpr Knob kRows("sql.lookup_rows", 500);
+  static constexpr Knob kRows("sql.lookup_rows", 1000);
   constexpr std::size_t kPressedBytes = 512U << 10;
   const std::size_t wanted = std::min(kBytes, kRows.value() * x.row_bytes);
   const std::size_t bytes = wanted <= kPressedBytes || x.HasRoom(wanted) ? kBytes : kPressedBytes;

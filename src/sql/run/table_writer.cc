@@ -31,7 +31,7 @@ namespace coterie::sql {
 
 using runtime::Task;
 
-// Foreign keys are checked when the statement ends, and their values stay in memory until then.
+// The referenced keys that a statement removes stay in memory until it ends.
 SqlStatus TableWriter::CheckPendingKeys(std::size_t count) {
   constexpr std::size_t kPendingKeysMax = 1'000'000;
   if (count <= kPendingKeysMax) return {};
@@ -282,7 +282,7 @@ Task<SqlStatus> TableWriter::Insert(Batch* rows, std::string key) {
     COT_CO_TRY(co_await views_->Take(std::move(came)));
   }
   if (!records.empty()) last_key_ = std::move(records.back().key);
-  if (!x_.work.IsOwn(table_.prefix)) COT_CO_TRY(CheckPendingKeys(needs_.size()));
+  if (has_many_needs()) COT_CO_TRY(co_await SpillNeeds());
   if (x_.work.IsFull()) COT_CO_TRY(co_await x_.work.Flush());
   co_return SqlStatus();
 }
@@ -430,7 +430,8 @@ Task<SqlStatus> TableWriter::Update(std::string key, Row before, Row* after) {
   }
   last_key_ = std::move(now.key);
   if (notes_lost_keys_) NoteLostKeys(before, after);
-  COT_CO_TRY(CheckPendingKeys(needs_.size() + lost_keys_.size()));
+  COT_CO_TRY(CheckPendingKeys(lost_keys_.size()));
+  if (has_many_needs()) COT_CO_TRY(co_await SpillNeeds());
   if (x_.work.IsFull()) COT_CO_TRY(co_await x_.work.Flush());
   co_return SqlStatus();
 }

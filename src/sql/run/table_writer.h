@@ -91,7 +91,10 @@ class TableWriter {
   /// The part that checks deferrable unique constraints. `may_defer` false: also deferred ones.
   runtime::Task<SqlStatus> CheckUnique(bool may_defer);
   /// Whether Finish has more to do than KeepViews.
-  bool has_checks() const { return !needs_.empty() || !lost_keys_.empty() || !unchecked_.empty(); }
+  bool has_checks() const {
+    return !needs_.empty() || spilled_needs_ != nullptr || !lost_keys_.empty() ||
+           !unchecked_.empty();
+  }
 
   // For a table with AFTER triggers, among which foreign keys take their turn (after_events.h).
 
@@ -199,13 +202,31 @@ class TableWriter {
   runtime::Task<SqlStatus> CheckExclusions();
   runtime::Task<SqlStatus> CheckNoted(const TableRules::Entry* rule, bool defers);
 
-  // foreign_keys.cc
+  // parent_checks.cc
   /// Error: 23503, a key with MATCH FULL is partly NULL.
   SqlStatus NeedParents(const Row& row, const Row* before);
+  /// Whether it is time for SpillNeeds, which moves them to a sorter.
+  bool has_many_needs() const;
+  runtime::Task<SqlStatus> SpillNeeds();
+  runtime::Task<SqlStatus> CheckSpilledParents();
   /// `rechecks`: triggers have run since the rows were written, and may have changed them.
   runtime::Task<SqlStatus> CheckParents(bool rechecks);
   /// Has the rows stay that are referred to, with their keys.
   runtime::Task<SqlStatus> HoldParents();
+  struct Need;
+  /// Fails for a reference without a parent, unless that is to be decided later.
+  runtime::Task<SqlStatus> RefuseOrphan(const Table* parent, const std::string* id,
+                                        const Need* need, bool rechecks);
+
+  // foreign_keys.cc
+  /// The index entry of a lost key, if that has yet to be locked; else "".
+  std::string UnlockedEntryOf(const TableRules::Child& child, const Row& values) const;
+  /// Whether one statement may act on many lost keys. Those that are settled so leave lost_keys_.
+  bool CanTellTogether() const;
+  runtime::Task<SqlStatus> TellChildrenTogether();
+  struct LostKey;
+  runtime::Task<SqlStatus> TellChildOfAll(const TableRules::Child* child,
+                                          std::vector<LostKey*> keys);
   /// Nobody refers to the row any more who has not been seen.
   runtime::Task<SqlStatus> Unhold(std::string row_key);
   runtime::Task<SqlStatus> TellChild(const TableRules::Child* child, Row keys,
@@ -237,7 +258,7 @@ class TableWriter {
     std::string parent{};  ///< the key that says whether the row is there; "": a query does
   };
   std::map<std::string, Need> needs_;
-  runtime::Task<SqlResult<bool>> IsThere(const Table* parent, const Need* need);
+  std::shared_ptr<Sorter> spilled_needs_;  // null: all are in needs_
   /// What must not be referred to then.
   struct Doubt {
     const TableRules::Child* child;
@@ -268,9 +289,9 @@ SqlError DuplicateKey(const SessionState& session, const Table& table, const cat
 /// then the values of the constraint's columns. Error: 23505.
 runtime::Task<SqlStatus> CheckUniqueValues(Execution* execution, const Table* table,
                                            const catalog::Index* index, Batch values);
-/// Repeats a check that failed and was deferred. Error: 23503.
+/// Repeats checks that failed and were deferred. Error: 23503.
 runtime::Task<SqlStatus> RecheckForeignKey(Execution* execution, const Table* table,
-                                           const catalog::ForeignKey* key, Row event);
+                                           const catalog::ForeignKey* key, Batch events);
 
 /// Whether rows and index entries that are written for one version of a table fit the other.
 bool HasSameLayout(const Table& was, const Table& is);

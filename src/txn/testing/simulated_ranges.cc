@@ -71,6 +71,13 @@ SimulatedRanges::SimulatedRanges(std::uint64_t seed, Workload workload)
   }
 }
 
+SimulatedRanges& SimulatedRanges::UseKeyLists() {
+  options_.key_lists = true;
+  options_.sizes.list_entries = 1;
+  options_.sizes.exact_locks = 0;
+  return *this;
+}
+
 void SimulatedRanges::At(std::int64_t delay_us, std::function<void()> what) {
   events_.emplace(now_us_ + delay_us, std::move(what));
 }
@@ -123,6 +130,7 @@ void SimulatedRanges::Begin(std::size_t client) {
     record.steps.clear();
     for (std::uint64_t n = 0; n < kKeys; ++n) record.steps.push_back({.key = KeyAt(n), .seen = {}});
     scan = {.limit = static_cast<std::uint32_t>(random_.Below(4)), .reverse = random_.Chance(0.5)};
+    if (options_.key_lists) scan->end = KeyAt(kKeys);  // a list has no open spans
     if (options_.isolation != Isolation::kReadCommitted && random_.Chance(0.5)) {
       record.steps.insert(record.steps.begin(), {.key = KeyAt(random_.Below(kKeys)),
                                                  .append = true,
@@ -234,6 +242,10 @@ void SimulatedRanges::DoNext(Running& running) {
   const LockMode mode =
       step.append || (all_lock_ && random_.Chance(0.5)) ? writes : LockMode::kShared;
   running.asked_mode = mode;
+  if (options_.key_lists && all_lock_ && mode == LockMode::kShared) {
+    transaction.SetLockPolicy({.may_escalate = true});
+    running.asked_mode = LockMode::kKeyShare;  // which is all that a range lock amounts to
+  }
   if (options_.sql_locks && random_.Chance(0.5)) {
     transaction.SetLockPolicy({.only_absent = !step.append, .queue = Lock::BEHIND_READY});
   }
@@ -278,7 +290,11 @@ void SimulatedRanges::ReadNext(Running& running) {
     if (stops || !keys.insert(steps[n].key).second) break;
     parts.push_back({.begin = steps[n].key, .end = steps[n].key + '\0', .limit = 1});
   }
-  running.transaction.Read(std::move(parts), Tick(running.node));
+  running.reads_keys = options_.key_lists && random_.Chance(0.5);
+  if (!running.reads_keys) return running.transaction.Read(std::move(parts), Tick(running.node));
+  std::vector<std::string> listed(parts.size());
+  std::ranges::transform(parts, listed.begin(), &ScanPart::begin);
+  running.transaction.ReadKeys(std::move(listed), Tick(running.node));
 }
 
 /// The step is then done again.
@@ -288,6 +304,7 @@ void SimulatedRanges::CancelSoon(const RunningPtr& running) {
         !running->transaction.Cancel())
       return;
     ++cancelled_;
+    running->reads_keys = false;
     running->doing = Running::Doing::kNothing;
     Go(running);
   });
@@ -299,13 +316,19 @@ void SimulatedRanges::TakeLocked(Running& running) {
     if (locked->front().unlocked) return TakeList(running, locked->front().value.value_or(""));
     running.locks.push_back(
         {running.transaction.id().number(), locked->front().key, running.asked_mode, now_us_});
-    return TakeList(running, locked->front().value.value_or(""));
+    if (running.asked_mode != LockMode::kKeyShare)
+      return TakeList(running, locked->front().value.value_or(""));
   }
   running.record.steps.erase(running.record.steps.begin() +
                              static_cast<std::ptrdiff_t>(running.step));
 }
 
 void SimulatedRanges::TakePage(Running& running) {
+  if (std::exchange(running.reads_keys, false)) {
+    for (const auto& value : running.transaction.TakeValues())
+      TakeList(running, value.value_or(""));
+    return;
+  }
   std::vector<ScanPage> pages = running.transaction.TakePages();
   if (!running.scan || running.record.steps[running.step].append) {
     for (const ScanPage& one : pages) {
@@ -396,6 +419,7 @@ void SimulatedRanges::SettleLater(const RunningPtr& running) {
 
 void SimulatedRanges::Deliver(const RunningPtr& running, Transaction::Call call) {
   call.request.set_clock(Tick(running->node).value);
+  lists_ += !call.request.read().list().empty();
   const std::uint64_t number = call.number;
   const auto lost = [this, running, number](Outcome outcome) {
     if (running->dead) return;

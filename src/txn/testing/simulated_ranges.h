@@ -36,6 +36,9 @@ class SimulatedRanges {
     kGuarded,     ///< as kMixed at kSnapshot, where guards on all reads must make it serializable
   };
   explicit SimulatedRanges(std::uint64_t seed, Workload workload = Workload::kMixed);
+  /// Keys and spans are read as lists, and with kLocking the shared locks are range locks.
+  SimulatedRanges& UseKeyLists();
+  std::size_t lists() const { return lists_; }
   /// Runs clients for so long, then reads everything once more. What is wrong with what they saw;
   /// "": nothing.
   std::string Run(std::int64_t ms);
@@ -119,6 +122,7 @@ class SimulatedRanges {
     std::size_t node = 0;
     std::size_t step = 0;
     LockMode asked_mode{};
+    bool reads_keys = false;
     enum class Doing : std::uint8_t { kNothing, kReading, kLocking };
     Doing doing = Doing::kNothing;
     bool told = false;  // its client knows what became of it
@@ -251,6 +255,7 @@ class SimulatedRanges {
   std::vector<check::ListTransaction> history_;
   std::vector<HeldLock> committed_locks_;
   std::size_t cancelled_ = 0;
+  std::size_t lists_ = 0;
   const bool hands_over_locks_;  // at splits; a cluster before version 10 does not
   const bool all_lock_;
   const bool streams_;

@@ -116,14 +116,11 @@ class DeferredRun {
       if (due == due_.end() || at < due->second.first) continue;
       Row values(stored->begin(), std::prev(stored->end()));
       const DeferredConstraint* const constraint = &due->second.constraint;
-      if (constraint != unique_ || unique_values_.size() >= kBatchRows.value())
+      if (constraint != gathered_ || gathered_values_.size() >= kBatchRows.value())
         COT_CO_TRY(co_await CheckGatheredValues());
-      if (constraint->index != nullptr) {
-        unique_ = constraint;
-        unique_values_.push_back(std::move(values));
-      } else if (constraint->key != nullptr) {
-        COT_CO_TRY(co_await RecheckForeignKey(&x_, constraint->table.get(), constraint->key,
-                                              std::move(values)));
+      if (constraint->trigger == nullptr) {
+        gathered_ = constraint;
+        gathered_values_.push_back(std::move(values));
       } else {
         COT_CO_TRY(co_await Fire(constraint, std::move(values)));
       }
@@ -138,9 +135,13 @@ class DeferredRun {
   };
 
   Task<SqlStatus> CheckGatheredValues() {
-    if (unique_values_.empty()) co_return SqlStatus();
-    co_return co_await CheckUniqueValues(&x_, unique_->table.get(), unique_->index,
-                                         std::exchange(unique_values_, {}));
+    if (gathered_values_.empty()) co_return SqlStatus();
+    if (gathered_->key != nullptr) {
+      co_return co_await RecheckForeignKey(&x_, gathered_->table.get(), gathered_->key,
+                                           std::exchange(gathered_values_, {}));
+    }
+    co_return co_await CheckUniqueValues(&x_, gathered_->table.get(), gathered_->index,
+                                         std::exchange(gathered_values_, {}));
   }
 
   /// `values`: those of OLD and NEW, and the event.
@@ -172,9 +173,9 @@ class DeferredRun {
   std::size_t begin_;
   const std::size_t end_;
   std::map<Oid, Due> due_;
-  // Consecutive events of one unique constraint are checked together.
-  const DeferredConstraint* unique_ = nullptr;
-  Batch unique_values_;
+  // Consecutive events of one unique constraint or foreign key are checked together.
+  const DeferredConstraint* gathered_ = nullptr;
+  Batch gathered_values_;
 };
 
 }  // namespace

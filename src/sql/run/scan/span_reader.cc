@@ -4,9 +4,11 @@
 #include <span>
 #include <utility>
 
+#include "base/coding.h"
 #include "base/knob.h"
 #include "sql/run/scan/scan_counts.h"
 #include "sql/state/work.h"
+#include "txn/only_values.h"
 
 namespace coterie::sql {
 
@@ -114,7 +116,8 @@ SpanReader::Request SpanReader::PlanRequest(std::size_t count) {
     out.parts.push_back({.begin = source.span.begin,
                          .end = source.span.end,
                          .limit = static_cast<std::uint32_t>(limit),
-                         .reverse = plan_.reverse});
+                         .reverse = plan_.reverse,
+                         .only_values = !keeps_keys()});
     txn::ScanPart& part = out.parts.back();
     if (!source.resume.empty()) (plan_.reverse ? part.end : part.begin) = source.resume;
     out.part_sources.push_back(&source);
@@ -137,9 +140,17 @@ Task<SqlStatus> SpanReader::Send(Request request) {
   }
   for (std::size_t i = 0; i < pages.size(); ++i) {
     Source& source = *request.part_sources[i];
-    if (source.records.empty()) source.records.reserve(pages[i].items.size());
-    for (txn::Item& item : pages[i].items)
-      Hold(source, item.key(), std::move(*item.mutable_value()));
+    if (source.records.empty() && pages[i].items.size() > 1)
+      source.records.reserve(pages[i].items.size());
+    for (txn::Item& item : pages[i].items) {
+      if (!item.key().empty()) {
+        Hold(source, item.key(), std::move(*item.mutable_value()));
+        continue;
+      }
+      if (source.records.empty()) source.records.reserve(txn::CountRows(item).sent);
+      std::string_view values = item.value();
+      while (const auto value = GetLengthPrefixed(values)) Hold(source, {}, std::string(*value));
+    }
     source.resume = std::move(pages[i].next);
     if (source.resume.empty()) End(source);
   }
@@ -152,8 +163,7 @@ void SpanReader::Hold(Source& source, std::string_view key, std::string value) {
   source.bytes += bytes;
   held_bytes_ += bytes;
   ++source.read;
-  const bool keeps_key = plan_.key_place >= 0 && !plan_.is_secondary();
-  key.remove_prefix(keeps_key ? plan_.table->prefix.size() : key.size());
+  key.remove_prefix(keeps_keys() ? plan_.table->prefix.size() : key.size());
   source.records.push_back({.row_key = std::string(key), .value = std::move(value)});
 }
 

@@ -90,6 +90,7 @@ class SpanReader {
   Request PlanRequest(std::size_t count);
   runtime::Task<SqlStatus> Send(Request request);
   void Hold(Source& source, std::string_view key, std::string value);
+  bool keeps_keys() const { return plan_.key_place >= 0 && !plan_.is_secondary(); }
   void End(Source& source);
   void Discard(Source& source);
   static void Rewind(Source& source);

@@ -312,7 +312,7 @@ Task<SqlStatus> TableWriter::Load(Batch* rows, TableLoader* loader) {
   x_.session.activity.CountWrites(table_.oid(), {.inserted = rows->size()});
   if (table_.stored.foreign_keys().empty()) co_return SqlStatus();
   for (const Row& row : *rows) COT_CO_TRY(NeedParents(row, nullptr));
-  if (!x_.work.IsOwn(table_.prefix)) COT_CO_TRY(CheckPendingKeys(needs_.size()));
+  if (has_many_needs()) COT_CO_TRY(co_await SpillNeeds());
   co_return SqlStatus();
 }
 
