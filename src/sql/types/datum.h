@@ -1,5 +1,6 @@
 #pragma once
 
+#include <bit>
 #include <cstdint>
 #include <memory>
 #include <string>
@@ -52,54 +53,172 @@ class Datum {
   /// for every match.
   static constexpr std::size_t kSharedBytesMin = 512;
 
-  Datum() = default;  ///< NULL
-  explicit Datum(bool value) : value_(value) {}
-  explicit Datum(std::int64_t value) : value_(value) {}
-  explicit Datum(double value) : value_(value) {}
+  Datum() noexcept : plain_{} {}  ///< NULL
+  explicit Datum(bool value) : plain_{.microseconds = value ? 1 : 0}, held_(Held::kBoolean) {}
+  explicit Datum(std::int64_t value) : plain_{.microseconds = value}, held_(Held::kInteger) {}
+  explicit Datum(double value)
+      : plain_{.microseconds = std::bit_cast<std::int64_t>(value)}, held_(Held::kReal) {}
   explicit Datum(std::string value) {
     if (value.size() < kSharedBytesMin) {
-      value_.emplace<std::string>(std::move(value));
+      std::construct_at(&text_, std::move(value));
+      held_ = Held::kText;
     } else {
-      value_.emplace<LongText>(std::make_shared<const std::string>(std::move(value)));
+      ShareText(std::move(value));
     }
   }
-  explicit Datum(Interval value) : value_(value) {}
+  explicit Datum(Interval value) : plain_(value), held_(Held::kInterval) {}
   explicit Datum(Array value);
-  static Datum Text(std::string_view text) { return Datum(std::string(text)); }
+  static Datum Text(std::string_view text) {
+    Datum out;
+    out.SetText(text);
+    return out;
+  }
 
-  bool is_null() const { return std::holds_alternative<std::monostate>(value_); }
-  bool is_boolean() const { return std::holds_alternative<bool>(value_); }
-  bool is_integer() const { return std::holds_alternative<std::int64_t>(value_); }
-  bool is_real() const { return std::holds_alternative<double>(value_); }
-  bool is_text() const {
-    return std::holds_alternative<std::string>(value_) || std::holds_alternative<LongText>(value_);
+  // Most values of a row are NULL or numbers. Unlike with a std::variant, those are copied and
+  // destroyed without a call.
+  Datum(const Datum& other) : held_(other.held_) {
+    if (owns()) {
+      CopyOwned(other);
+    } else {
+      std::construct_at(&plain_, other.plain_);
+    }
   }
+  Datum(Datum&& other) noexcept { MoveFrom(other); }
+  Datum& operator=(const Datum& other) {
+    if (this == &other) return *this;
+    if (owns() || other.owns()) {
+      Replace(other);
+    } else {
+      plain_ = other.plain_;
+      held_ = other.held_;
+    }
+    return *this;
+  }
+  Datum& operator=(Datum&& other) noexcept {
+    if (owns()) {
+      Replace(std::move(other));
+    } else if (this != &other) {
+      MoveFrom(other);
+    }
+    return *this;
+  }
+  ~Datum() {
+    if (owns()) Release();
+  }
+
+  /// These assign without a temporary, for code that decodes rows.
+  void SetInteger(std::int64_t value) {
+    if (owns()) Release();
+    std::construct_at(&plain_, Interval{.microseconds = value});
+    held_ = Held::kInteger;
+  }
+  [[gnu::noinline]] void SetText(std::string_view text) {
+    if (text.size() >= kSharedBytesMin || held_ > Held::kText) {
+      *this = Datum(std::string(text));
+    } else if (held_ == Held::kText) {
+      text_ = text;
+    } else {
+      std::construct_at(&text_, text);
+      held_ = Held::kText;
+    }
+  }
+
+  bool is_null() const { return held_ == Held::kNull; }
+  bool is_boolean() const { return held_ == Held::kBoolean; }
+  bool is_integer() const { return held_ == Held::kInteger; }
+  bool is_real() const { return held_ == Held::kReal; }
+  bool is_text() const { return held_ == Held::kText || held_ == Held::kLongText; }
   /// How many values share its long string or its array; 0: it has neither.
-  long sharers() const {
-    if (const auto* const text = std::get_if<LongText>(&value_)) return text->use_count();
-    const auto* const array = std::get_if<std::shared_ptr<const Array>>(&value_);
-    return array == nullptr ? 0 : array->use_count();
-  }
-  bool is_array() const { return std::holds_alternative<std::shared_ptr<const Array>>(value_); }
-  // Requires: it is held so.
-  bool boolean() const { return std::get<bool>(value_); }
-  std::int64_t integer() const { return std::get<std::int64_t>(value_); }
-  double real() const { return std::get<double>(value_); }
+  long sharers() const { return held_ > Held::kText ? shared_.use_count() : 0; }
+  bool is_array() const { return held_ == Held::kArray; }
+  // Requires: it is held so. Otherwise they throw, which ends the statement with XX000.
+  bool boolean() const { return Plain(Held::kBoolean).microseconds != 0; }
+  std::int64_t integer() const { return Plain(Held::kInteger).microseconds; }
+  double real() const { return std::bit_cast<double>(Plain(Held::kReal).microseconds); }
   const std::string& text() const {
-    const auto* const text = std::get_if<LongText>(&value_);
-    return text != nullptr ? **text : std::get<std::string>(value_);
+    return held_ == Held::kText ? text_ : *static_cast<const std::string*>(Shared(Held::kLongText));
   }
-  const Interval& interval() const { return std::get<Interval>(value_); }
-  const Array& array() const { return *std::get<std::shared_ptr<const Array>>(value_); }
+  const Interval& interval() const { return Plain(Held::kInterval); }
+  const Array& array() const { return *static_cast<const Array*>(Shared(Held::kArray)); }
   /// Its array, to be changed in place. One that other values share is copied first.
   Array& OwnArray();
 
  private:
-  using LongText = std::shared_ptr<const std::string>;
+  enum class Held : std::uint8_t {
+    kNull,
+    kBoolean,
+    kInteger,
+    kReal,
+    kInterval,
+    kText,
+    kLongText,
+    kArray,
+  };
+  bool owns() const { return held_ >= Held::kText; }
 
-  std::variant<std::monostate, bool, std::int64_t, double, std::string, Interval,
-               std::shared_ptr<const Array>, LongText>
-      value_;
+  [[noreturn, gnu::noinline]] static void ThrowMismatch() { throw std::bad_variant_access(); }
+  const Interval& Plain(Held held) const {
+    if (held_ != held) ThrowMismatch();
+    return plain_;
+  }
+  const void* Shared(Held held) const {
+    if (held_ != held || shared_ == nullptr) ThrowMismatch();
+    return shared_.get();
+  }
+
+  // These four require that it owns nothing yet.
+  [[gnu::noinline]] void ShareText(std::string&& text) {
+    std::construct_at(&shared_, std::make_shared<const std::string>(std::move(text)));
+    held_ = Held::kLongText;
+  }
+  void MoveFrom(Datum& other) noexcept {
+    held_ = other.held_;
+    if (owns()) {
+      MoveOwned(other);
+    } else {
+      std::construct_at(&plain_, other.plain_);
+    }
+  }
+  [[gnu::noinline]] void MoveOwned(Datum& other) noexcept {
+    if (other.held_ == Held::kText) {
+      std::construct_at(&text_, std::move(other.text_));
+    } else {
+      std::construct_at(&shared_, std::move(other.shared_));
+    }
+  }
+  [[gnu::noinline]] void CopyOwned(const Datum& other) {
+    if (other.held_ == Held::kText) {
+      std::construct_at(&text_, other.text_);
+    } else {
+      std::construct_at(&shared_, other.shared_);
+    }
+  }
+
+  /// `other` may be an element of its own array.
+  template <class Other>
+  [[gnu::noinline]] void Replace(Other&& other) {
+    if (held_ == Held::kText && other.held_ == Held::kText) {
+      if (this != &other) text_ = std::forward<Other>(other).text_;
+      return;
+    }
+    Datum taken(std::forward<Other>(other));
+    if (owns()) Release();
+    MoveFrom(taken);
+  }
+  [[gnu::noinline]] void Release() noexcept {
+    if (held_ == Held::kText) {
+      std::destroy_at(&text_);
+    } else {
+      std::destroy_at(&shared_);
+    }
+  }
+
+  union {
+    Interval plain_;  // a boolean or a number is in its first word
+    std::string text_;
+    std::shared_ptr<const void> shared_;  // a long string, or an Array
+  };
+  Held held_ = Held::kNull;
 };
 
 /// Elements in row-major order; or a record, whose elements are its fields.
@@ -118,7 +237,7 @@ struct Array {
 };
 
 inline Datum::Datum(Array value)
-    : value_(std::shared_ptr<const Array>(std::make_shared<Array>(std::move(value)))) {}
+    : shared_(std::make_shared<Array>(std::move(value))), held_(Held::kArray) {}
 
 inline Array& Datum::OwnArray() {
   if (sharers() > 1) *this = Datum(Array(array()));

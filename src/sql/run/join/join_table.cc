@@ -169,17 +169,17 @@ void JoinTable::Load(RowId id, std::span<const int> places, Row& row) const {
         value = Datum(tag == JoinTag::kTrue);
         break;
       case JoinTag::kInt32:
-        value = Datum(std::int64_t{TakeJoinNumber<std::int32_t>(at)});
+        value.SetInteger(TakeJoinNumber<std::int32_t>(at));
         break;
       case JoinTag::kInt64:
-        value = Datum(TakeJoinNumber<std::int64_t>(at));
+        value.SetInteger(TakeJoinNumber<std::int64_t>(at));
         break;
       case JoinTag::kReal:
         value = Datum(TakeJoinNumber<double>(at));
         break;
       case JoinTag::kText: {
         const auto size = TakeJoinNumber<std::uint16_t>(at);
-        value = Datum::Text(std::string_view(at, size));
+        value.SetText(std::string_view(at, size));
         at += size;
         break;
       }
