@@ -18,7 +18,7 @@ using testing::Bed;
 using testing::Seen;
 
 constexpr std::string_view kColumns[] = {"small", "whole", "large", "exact", "real",
-                                         "name",  "flag",  "day",   "later"};
+                                         "name",  "flag",  "day",   "code",  "later"};
 
 /// A literal for a column: few values each, so there are groups, and some that are rare.
 std::string Draw(std::string_view column, Random& random) {
@@ -35,6 +35,13 @@ std::string Draw(std::string_view column, Random& random) {
   }
   // Halves add up to the same in any order.
   if (column == "real") return random.Chance(0.01) ? "'Infinity'" : fmt::format("{}.5", n);
+  // Above 126 bytes, a value's size takes two bytes.
+  if (column == "name" && random.Chance(0.1))
+    return fmt::format("'{}'", std::string(125 + random.Below(6), 'x'));
+  if (column == "code") {
+    constexpr std::string_view kCodes[] = {"''", "' '", "'a'", "'a '", "' a'", "'ab'", "'a b'"};
+    return std::string(kCodes[n + 3]);
+  }
   if (column == "name") return fmt::format("'{}'", std::string(random.Below(4), 'x'));
   if (column == "flag") return n < 0 ? "false" : "true";
   return fmt::format("'2026-01-{:02}'", n + 10);
@@ -73,7 +80,7 @@ std::string DrawCondition(Random& random, int depth) {
       OneOf(random, {"=", "<>", "<", "<=", ">", ">=", "IS DISTINCT FROM"});
   const std::string value = Draw(column, random);
   const std::string_view negation = OneOf(random, {"", "NOT"});
-  switch (random.Below(depth == 0 ? 6 : 10)) {
+  switch (random.Below(depth == 0 ? 6 : 12)) {
     case 0:
       return fmt::format("{} {} {}", column, sign, value);
     case 1:
@@ -98,7 +105,8 @@ std::string DrawCondition(Random& random, int depth) {
                          random.Chance(0.5) ? "TRUE" : "FALSE");
     default: {
       const std::string left = DrawCondition(random, depth - 1);
-      return fmt::format("({} OR {} {})", left, negation, DrawCondition(random, depth - 1));
+      return fmt::format("({} {} {} {})", left, OneOf(random, {"OR", "AND"}), negation,
+                         DrawCondition(random, depth - 1));
     }
   }
 }
@@ -109,7 +117,7 @@ std::string DrawAggregate(Random& random) {
     return fmt::format("sum({}) FILTER (WHERE {})", argument, DrawCondition(random, 0));
   }
   const std::string_view column = kColumns[random.Below(std::size(kColumns))];
-  const bool number = column != "name" && column != "flag" && column != "day";
+  const bool number = column != "name" && column != "flag" && column != "day" && column != "code";
   switch (random.Below(6)) {
     case 0:
       return "count(*)";
@@ -130,7 +138,7 @@ std::string DrawAggregate(Random& random) {
 
 std::string DrawQuery(Random& random) {
   std::string keys, aggregates, tests;
-  for (const std::string_view key : {"name", "later", "flag", "day", "exact", "id / 7"}) {
+  for (const std::string_view key : {"name", "later", "flag", "day", "exact", "code", "id / 7"}) {
     if (random.Chance(0.2)) keys += (keys.empty() ? "" : ", ") + std::string(key);
   }
   for (std::size_t n = random.Below(4) + 1; n > 0; --n)
@@ -141,6 +149,8 @@ std::string DrawQuery(Random& random) {
     return fmt::format("SELECT id, {} FROM t{}{}", kColumns[random.Below(std::size(kColumns))],
                        tests, random.Chance(0.5) ? " ORDER BY id DESC LIMIT 5" : "");
   }
+  if (random.Chance(0.1))
+    return fmt::format("SELECT id, {} FROM t{} GROUP BY id ORDER BY id", aggregates, tests);
   return fmt::format("SELECT {}{}{} FROM t{}{}{}", keys, keys.empty() ? "" : ", ", aggregates,
                      tests, keys.empty() ? "" : " GROUP BY ", keys);
 }
@@ -156,7 +166,7 @@ class Folding : public ::testing::Test {
   void Fill(Random& random, int rows) {
     db_.Ask(
         "CREATE TABLE t (id int PRIMARY KEY, small int2, whole int4, large int8, exact numeric, "
-        "real float8, name text, flag bool, day date)");
+        "real float8, name text, flag bool, day date, code char(3))");
     for (int id = 0; id < rows; ++id) {
       if (id == rows / 3) db_.Ask("ALTER TABLE t ADD COLUMN later int DEFAULT 700000000");
       std::string values = fmt::format("{}", id);

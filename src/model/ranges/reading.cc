@@ -1,7 +1,6 @@
 // What a transaction reads at a time: pages of a span, up to the first intent that it cannot pass.
 
 #include <algorithm>
-#include <functional>
 #include <iterator>
 #include <utility>
 
@@ -163,8 +162,13 @@ class Page {
   /// `walk` outlives it.
   Page(const txn::Read& read, const VersionWalk& walk, std::size_t scan_bytes_max)
       : walk_(walk),
-        locks_(read.has_lock()),
-        scan_(read.program().empty() || read.own() ? nullptr : sql::RowScan::Open(read.program())),
+        scan_(read.program().empty() || read.own()
+                  ? nullptr
+                  : sql::RowScan::Open(
+                        read.program(),
+                        {.records_max = read.limit() == 0 ? kItemsMax.value() : read.limit(),
+                         .bytes_max = kBytesMax.value(),
+                         .sent_keys = read.has_lock() ? &sent_keys_ : nullptr})),
         is_long_(read.limit() == txn::kOnlyValues && !read.reverse() &&
                  (scan_ != nullptr || read.program().empty())),
         limit_(read.limit() == 0 ? kItemsMax.value() : read.limit()),
@@ -181,7 +185,10 @@ class Page {
       return;
     }
     ++items_;
-    if (scan_ != nullptr) return scan_->Add(version.value, key_);
+    if (scan_ != nullptr) {
+      if (scan_->wants_keys()) scan_->AddKey(walk_.key());
+      return scan_->Add(version.value);
+    }
     if (is_long_) {
       if (reply.items().empty()) reply.add_items();
       return PutLengthPrefixed(*reply.mutable_items(0)->mutable_value(), version.value);
@@ -194,7 +201,7 @@ class Page {
   bool IsFull() const {
     if (items_ >= items_max_ || bytes_ >= bytes_max_) return true;
     if (walk_.work() + (is_long_ ? removed_ : 0) >= work_max_) return true;
-    return scan_ != nullptr ? scan_->IsFull(limit_, kBytesMax.value()) : items_ >= limit_;
+    return scan_ != nullptr ? scan_->full() : items_ >= limit_;
   }
   /// A program answers even if no row has passed, so that its session can count and be cancelled.
   void Finish(Reply& reply) {
@@ -207,11 +214,7 @@ class Page {
 
  private:
   const VersionWalk& walk_;
-  const bool locks_;
-  std::vector<std::string> sent_keys_;  // if it locks
-  const std::function<std::string()> key_ = [this] {
-    return locks_ ? sent_keys_.emplace_back(walk_.key()) : walk_.key();
-  };
+  std::vector<std::string> sent_keys_;        // if it locks
   const std::unique_ptr<sql::RowScan> scan_;  // null: rows are sent as they are
   const bool is_long_;                        // without a program, only values are sent
   const std::size_t limit_;                   // of what is sent

@@ -56,12 +56,11 @@ Task<SqlResult<bool>> TableStream::Fill(std::size_t want) {
   if (!pager_) {
     COT_CO_ASSIGN(std::vector<KeySpan> spans, co_await SpansOf(&plan_, &x_, frame_));
     CountScan(x_.session, plan_, spans.size(), /*records=*/0);
-    // Hash aggregation reads all, whatever becomes of its groups.
     const bool sorted = group_ != nullptr && group_->sorted;
     pager_.emplace(x_, std::move(spans),
                    TablePager::Options{.reverse = plan_.reverse,
                                        .ordered = plan_.ordered || sorted,
-                                       .limited = plan_.limited && (group_ == nullptr || sorted),
+                                       .limited = MayStopEarly(plan_, group_),
                                        .keys = plan_.key_place >= 0});
   }
   if (large_ == Large::kFound) {
@@ -187,7 +186,7 @@ bool TableStream::ReadValue(const Column& column, std::string_view& bytes) {
   Datum& out = row_[static_cast<std::size_t>(column.place)];
   std::int64_t integer = 0;
   if (column.form == Form::kInteger && TakeStoredInteger(bytes, &integer)) {
-    out = Datum(integer);
+    out.SetInteger(integer);
     return true;
   }
   const std::size_t head = bytes.empty() ? 0 : static_cast<unsigned char>(bytes[0]);
@@ -195,7 +194,7 @@ bool TableStream::ReadValue(const Column& column, std::string_view& bytes) {
     const std::string_view text = bytes.substr(1, head - 1);
     if (column.form == Form::kText || column.form == Form::kPaddedText ||
         (column.form == Form::kNumeric && SmallNumericAt(text))) {
-      out = Datum::Text(text);
+      out.SetText(text);
       bytes.remove_prefix(head);
       return true;
     }

@@ -111,9 +111,14 @@ class MemoryRanges::Open final : public node::OpenTransaction {
     if (more) page.next = part.reverse ? page.items.back().key() : page.items.back().key() + '\0';
     if (!writes_.empty() || page.items.empty()) co_return page;
     if (part.program != nullptr) {
-      const auto scan = all_.runs_programs ? RowScan::Open(*part.program) : nullptr;
+      const auto scan = all_.runs_programs
+                            ? RowScan::Open(*part.program, {.work_factor = page.items.size()})
+                            : nullptr;
       if (scan == nullptr) co_return page;
-      for (const txn::Item& item : page.items) scan->Add(item.value(), [&] { return item.key(); });
+      for (const txn::Item& item : page.items) {
+        if (scan->wants_keys()) scan->AddKey(item.key());
+        scan->Add(item.value());
+      }
       ++all_.programs;
       page.items.resize(1);
       page.items[0].set_key(std::string(txn::kScanned));

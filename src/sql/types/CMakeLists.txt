@@ -29,7 +29,7 @@ set(sql_types_sources
     search/tsvector_keys.cc search/unaccent.cc)
 coterie_library(coterie_sql_types SOURCES ${sql_types_sources}
   DEPS coterie_base fmt::fmt cctz mpfr gmpxx gmp icuuc icui18n re2 stemmer crypt xxhash OpenSSL::Crypto)
-coterie_library(coterie_sql_fold SOURCES scan/bloom_filter.cc scan/key_index.cc row_fold.cc scan/row_scan.cc scan/scan_compile.cc scan/scan_expression.cc scan/scan_functions.cc scan/scan_page.cc scan/scan_value.cc
+coterie_library(coterie_sql_fold SOURCES scan/bloom_filter.cc scan/key_index.cc row_fold.cc scan/row_batch.cc scan/row_scan.cc scan/scan_compile.cc scan/scan_expression.cc scan/scan_functions.cc scan/scan_page.cc scan/scan_value.cc
   DEPS coterie_sql_types coterie_proto_coterie)
 
 set(sql_types_testing testing/evaluate.cc testing/literals.cc)

@@ -14,6 +14,9 @@ namespace {
 
 using PushedAggregate = pushdown::Aggregate;
 
+/// Keys and extremes are copied, so this also bounds the memory that a batch adds.
+constexpr std::size_t kKeptByteWork = 4;
+
 bool IsNarrowInteger(Oid type) { return type == type_oid::kInt2 || type == type_oid::kInt4; }
 
 bool CanFold(FoldKind kind, Oid type) {
@@ -93,73 +96,144 @@ std::unique_ptr<RowFold> RowFold::Open(const pushdown::Fold& fold, ScanEvaluator
   return out;
 }
 
-bool RowFold::Compute() {
-  ++rows_;
-  key_.clear();
+void RowFold::Compute(Selection rows) {
+  failed_.fill(false);
   for (ScanExpression* const key : keys_) {
-    if (!evaluator_.Append(*key, key_)) return false;
+    if (key->step != ScanExpression::Step::kColumn) evaluator_.Evaluate(*key, rows);
   }
-  for (Call& call : calls_) {
-    ScanValue value = ScanValue::OfBoolean(true);
-    if (call.filter != nullptr) value = evaluator_.Evaluate(*call.filter);
-    if (value.is_true()) {
-      if (call.argument != nullptr) value = evaluator_.Evaluate(*call.argument);
-    } else if (value.is_present()) {
-      value = {};
+  for (const Call& call : calls_) ComputeCall(call, rows);
+  // A short scan does not pay for the table.
+  if (!sorted_ && rows_ > 0) recent_.resize(std::size_t{1} << kRecentBits);
+}
+
+void RowFold::ComputeCall(const Call& call, Selection rows) {
+  SelectionBuffer counted;
+  if (call.filter != nullptr) {
+    const ScanValue* const holds = evaluator_.Evaluate(*call.filter, rows);
+    rows = SelectRows(rows, counted, [&](std::size_t row) {
+      if (holds[row].is_failed()) failed_[row] = true;
+      return holds[row].is_true();
+    });
+  }
+  if (call.argument == nullptr) return;
+  const ScanValue* const values = evaluator_.Evaluate(*call.argument, rows);
+  for (const std::size_t row : rows) {
+    const ScanValue value = values[row];
+    if (value.is_small()) continue;
+    if (value.is_failed() ||
+        (call.kind == PushedAggregate::SUM && !IsSafeToSum(*call.argument, value)) ||
+        (call.kind > PushedAggregate::SUM && !evaluator_.Charge(value.size() * kKeptByteWork))) {
+      failed_[row] = true;
     }
-    if (value.is_failed()) return false;
-    if (call.kind == PushedAggregate::SUM && !IsSafeToSum(*call.argument, value)) return false;
-    call.value = value;
+  }
+}
+
+std::uint64_t RowFold::ShortKeyOf(std::size_t row) const {
+  std::uint64_t number = 1;
+  std::size_t size = 0;
+  for (const ScanExpression* const key : keys_) {
+    if (key->step != ScanExpression::Step::kColumn) return 0;
+    const std::string_view stored = evaluator_.batch().StoredOf(row, key->number);
+    size += stored.size();
+    if (size >= sizeof(number)) return 0;
+    for (const char byte : stored) number = number << 8 | static_cast<std::uint8_t>(byte);
+  }
+  return number;
+}
+
+bool RowFold::EncodeKey(std::size_t row) {
+  key_.clear();
+  for (const ScanExpression* const key : keys_) {
+    const std::size_t before = key_.size();
+    if (key->step == ScanExpression::Step::kColumn) {
+      key_ += evaluator_.batch().StoredOf(row, key->number);
+    } else {
+      const ScanValue value = key->values[row];
+      const auto datum = value.is_failed() ? std::nullopt : DatumOfScanValue(key->type, value);
+      if (!datum) return false;
+      AppendValue(key->type, *datum, key_);
+    }
+    if (!evaluator_.Charge((key_.size() - before) * kKeptByteWork)) return false;
   }
   return true;
 }
 
-bool RowFold::AddToGroup() {
-  if (last_group_ == KeyIndex::kAbsent || key_ != last_key_) {
-    const std::size_t found = index_.Find(key_);
-    if (found == KeyIndex::kAbsent) return false;
-    last_group_ = found;
-    last_key_.swap(key_);
-  }
-  AddTo(last_group_);
-  return true;
+inline RowFold::Place RowFold::Join(std::size_t row, std::size_t group) {
+  ++groups_[group].rows;
+  members_.push_back(
+      {.row = static_cast<std::uint32_t>(row), .group = static_cast<std::uint32_t>(group)});
+  return Place::kGroup;
 }
 
-bool RowFold::HasRoom() const {
+RowFold::Place RowFold::Assign(std::size_t row) {
   static constexpr Knob kGroupsFree("sql.fold_groups", 256);
   constexpr std::size_t kRowsPerGroup = 2;
-  return groups_.size() < kGroupsFree.value() || groups_.size() * kRowsPerGroup <= rows_;
+  constexpr std::uint64_t kGoldenRatio = 0x9e3779b97f4a7c15;
+  ++rows_;
+  if (failed_[row]) return Place::kNone;
+  const std::uint64_t short_key = recent_.empty() ? 0 : ShortKeyOf(row);
+  const std::size_t slot = short_key * kGoldenRatio >> (64 - kRecentBits);
+  if (short_key != 0 && recent_[slot].key == short_key) return Join(row, recent_[slot].group);
+  if (!EncodeKey(row)) return Place::kNone;
+  if (sorted_)
+    return is_open_ && key_ == last_key_ ? Join(row, groups_.size() - 1) : Place::kNewGroup;
+  if (const std::size_t group = index_.Find(key_); group != KeyIndex::kAbsent) {
+    if (short_key != 0) recent_[slot] = {.key = short_key, .group = group};
+    return Join(row, group);
+  }
+  const bool pays = groups_.size() < kGroupsFree.value() || groups_.size() * kRowsPerGroup <= rows_;
+  return pays ? Place::kNewGroup : Place::kNone;
 }
 
-void RowFold::BeginGroup(std::string_view record) {
+void RowFold::BeginGroup(std::size_t row, std::size_t record_end) {
   constexpr std::size_t kStateBytes = 16;
-  if (!sorted_) index_.Add(key_);
-  last_group_ = groups_.size();
-  last_key_.swap(key_);
-  records_ += record;
-  groups_.push_back({.end = records_.size()});
-  states_.resize(states_.size() + calls_.size());
-  bytes_ += record.size() + last_key_.size() + kStateBytes * calls_.size();
-  AddTo(last_group_);
+  bytes_ += kStateBytes * calls_.size();
+  if (sorted_) {
+    last_key_.swap(key_);
+    is_open_ = true;
+  } else {
+    index_.Add(key_);
+    bytes_ += key_.size();
+  }
+  groups_.push_back({.end = record_end});
+  Join(row, groups_.size() - 1);
 }
 
-void RowFold::AddTo(std::size_t group) {
-  ++groups_[group].rows;
-  State* next = states_.data() + group * calls_.size();
-  for (const Call& call : calls_) {
-    State& one = *next++;
-    if (call.value.is_null()) continue;
-    if (call.kind == PushedAggregate::SUM) {
-      Sum(one, call);
-    } else if (call.kind > PushedAggregate::SUM) {
-      Rank(one, call);
+template <class Add>
+void RowFold::AccumulateWith(std::size_t aggregate, Add add) {
+  const Call& call = calls_[aggregate];
+  const ScanValue* const holds = call.filter == nullptr ? nullptr : call.filter->values;
+  const ScanValue* const values = call.argument == nullptr ? nullptr : call.argument->values;
+  State* const states = states_.data() + aggregate;
+  const std::size_t stride = calls_.size();
+  for (const Member member : members_) {
+    if (holds != nullptr && !holds[member.row].is_true()) continue;
+    State& one = states[member.group * stride];
+    if (values != nullptr) {
+      if (values[member.row].is_null()) continue;
+      add(one, values[member.row]);
     }
     ++one.values;
   }
 }
 
-void RowFold::Sum(State& state, const Call& call) {
-  const ScanValue value = call.value;
+void RowFold::Accumulate() {
+  if (members_.empty()) return;
+  states_.resize(groups_.size() * calls_.size());
+  for (std::size_t i = 0; i < calls_.size(); ++i) {
+    const Call& call = calls_[i];
+    if (call.kind == PushedAggregate::SUM) {
+      AccumulateWith(i, [&](State& one, ScanValue value) { Sum(one, call, value); });
+    } else if (call.kind > PushedAggregate::SUM) {
+      AccumulateWith(i, [&](State& one, ScanValue value) { Rank(one, call, value); });
+    } else {
+      AccumulateWith(i, [](State&, ScanValue) {});
+    }
+  }
+  members_.clear();
+}
+
+inline void RowFold::Sum(State& state, const Call& call, ScanValue value) {
   if (value.is_small()) {
     state.total.Add(value.small());
   } else if (call.argument->form == Form::kNumeric) {
@@ -175,18 +249,18 @@ void RowFold::Sum(State& state, const Call& call) {
   }
 }
 
-void RowFold::Rank(State& state, const Call& call) {
+void RowFold::Rank(State& state, const Call& call, ScanValue value) {
   const Form form = call.argument->form;
   if (state.values > 0) {
     const ScanValue best =
         IsHeldInBytes(form, state.value) ? ScanValue::OfBytes(state.bytes) : state.value;
-    const int order = CompareScanValues(form, call.value, best);
+    const int order = CompareScanValues(form, value, best);
     if (call.kind == PushedAggregate::LEAST ? order >= 0 : order <= 0) return;
   }
-  state.value = call.value;
-  if (!IsHeldInBytes(form, call.value)) return;
-  bytes_ = bytes_ - state.bytes.size() + call.value.size();
-  state.bytes = call.value.bytes();
+  state.value = value;
+  if (!IsHeldInBytes(form, value)) return;
+  bytes_ = bytes_ - state.bytes.size() + value.size();
+  state.bytes = value.bytes();
 }
 
 void RowFold::AppendState(const State& state, const Call& call, std::string& out) {
@@ -202,7 +276,7 @@ void RowFold::AppendState(const State& state, const Call& call, std::string& out
   }
 }
 
-void RowFold::Flush(std::string& out) {
+void RowFold::Finish(std::string_view records, std::string& out) const {
   std::string folded;
   std::size_t begin = 0;
   const State* next = states_.data();
@@ -210,16 +284,11 @@ void RowFold::Flush(std::string& out) {
     folded.clear();
     PutVarint(folded, group.rows);
     for (const Call& call : calls_) AppendState(*next++, call, folded);
-    out.append(records_, begin, group.end - begin);
+    out.append(records, begin, group.end - begin);
     PutLengthPrefixed(out, folded);
     begin = group.end;
   }
-  if (!sorted_) index_.Clear();
-  last_group_ = KeyIndex::kAbsent;
-  records_.clear();
-  groups_.clear();
-  states_.clear();
-  bytes_ = 0;
+  out += records.substr(begin);
 }
 
 }  // namespace coterie::sql

@@ -1,5 +1,6 @@
 #pragma once
 
+#include <array>
 #include <cstddef>
 #include <cstdint>
 #include <memory>
@@ -30,18 +31,25 @@ class RowFold {
   /// Null: it is not valid. Both outlive the result.
   static std::unique_ptr<RowFold> Open(const pushdown::Fold& fold, ScanEvaluator& evaluator);
 
-  /// Computes the keys and arguments of the evaluator's row. False: that has failed.
-  bool Compute();
-  /// Adds the row to its group. False: there is none yet.
-  bool AddToGroup();
-  /// Whether more groups are worth it: otherwise there are hardly fewer of them than rows.
-  bool HasRoom() const;
-  /// Adds the row to a new group, whose record begins with `record`.
-  void BeginGroup(std::string_view record);
-  /// Appends the records of all groups (scan_page.h), and forgets them.
-  void Flush(std::string& out);
+  // For each batch: Compute, then Assign for each of those rows in order, then Accumulate.
 
-  bool sorted() const { return sorted_; }
+  /// Computes the keys and arguments. Requires: the batch has reached all columns of the rows.
+  void Compute(Selection rows);
+  enum class Place : std::uint8_t {
+    kGroup,     ///< the row has joined one
+    kNewGroup,  ///< it may begin one
+    kNone,      ///< it has failed, or there are hardly fewer groups than rows
+  };
+  Place Assign(std::size_t row);
+  /// After kNewGroup. `record_end`: where its aggregates belong in the page's records.
+  void BeginGroup(std::size_t row, std::size_t record_end);
+  /// Call it for each record of the page: a sorted group takes no rows from behind another record.
+  void OnRecord() { is_open_ = false; }
+  /// Adds the rows of the batch to the aggregates of their groups.
+  void Accumulate();
+  /// Appends the page's records (scan_page.h), each group with its aggregates.
+  void Finish(std::string_view records, std::string& out) const;
+
   /// What the groups take in memory and in the answer, about.
   std::size_t bytes() const { return bytes_; }
 
@@ -50,7 +58,6 @@ class RowFold {
     FoldKind kind;
     ScanExpression* argument = nullptr;
     ScanExpression* filter = nullptr;
-    ScanValue value{};  // of the current row; NULL: it does not count
   };
   /// Of one aggregate over one group.
   struct State {
@@ -60,14 +67,30 @@ class RowFold {
     NumericTotal total{};
   };
   struct GroupRecord {
-    std::size_t end;  // in records_
+    std::size_t end;  // in the page's records
     std::uint64_t rows = 0;
   };
 
+  struct Member {
+    std::uint32_t row;
+    std::uint32_t group;
+  };
+  struct RecentKey {
+    std::uint64_t key = 0;  // as ShortKeyOf
+    std::size_t group = 0;
+  };
+
   explicit RowFold(ScanEvaluator& evaluator) : evaluator_(evaluator) {}
-  void AddTo(std::size_t group);
-  void Rank(State& state, const Call& call);
-  static void Sum(State& state, const Call& call);
+  void ComputeCall(const Call& call, Selection rows);
+  /// The stored keys as one number; 0: they are too long, or not columns.
+  std::uint64_t ShortKeyOf(std::size_t row) const;
+  /// Sets key_. False: it has failed.
+  bool EncodeKey(std::size_t row);
+  Place Join(std::size_t row, std::size_t group);
+  template <class Add>
+  void AccumulateWith(std::size_t aggregate, Add add);
+  void Rank(State& state, const Call& call, ScanValue value);
+  static void Sum(State& state, const Call& call, ScanValue value);
   static void AppendState(const State& state, const Call& call, std::string& out);
 
   ScanEvaluator& evaluator_;
@@ -75,11 +98,16 @@ class RowFold {
   std::vector<Call> calls_;
   bool sorted_ = false;
 
-  std::string key_;       // of the current row
-  std::string last_key_;  // of last_group_
-  std::size_t last_group_ = KeyIndex::kAbsent;
-  KeyIndex index_;  // empty if it is sorted
-  std::string records_;
+  std::array<bool, kScanBatchRowsMax> failed_{};  // for each row of the batch
+  std::vector<Member> members_;                   // of the batch
+  std::string key_;                               // of the row that is assigned
+  // If it is sorted, only the last group can take a row.
+  std::string last_key_;
+  bool is_open_ = false;
+  // Otherwise any can. Most keys are short, and are found without being encoded.
+  KeyIndex index_;
+  static constexpr int kRecentBits = 9;
+  std::vector<RecentKey> recent_;
   std::vector<GroupRecord> groups_;
   std::vector<State> states_;  // of each group, its aggregates
   std::size_t rows_ = 0;

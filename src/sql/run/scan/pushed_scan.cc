@@ -34,6 +34,7 @@ class ProgramBuilder {
   std::shared_ptr<const PushedScan> Build(const Group* group, const RuntimeFilter::Key* filters) {
     auto out = std::make_shared<PushedScan>();
     if (!checker_.SetColumns(program_)) return out;
+    program_.set_reads_all(!MayStopEarly(scan_, group));
     for (const ExprPtr& condition : scan_.condition) AddCondition(condition);
     for (; filters != nullptr; filters = filters->next) AddRuntimeFilter(*filters);
     if (group != nullptr && residual_.empty() && scan_.key_place < 0) AddFold(*group);
@@ -142,6 +143,11 @@ class ProgramBuilder {
 };
 
 }  // namespace
+
+// Hash aggregation reads all, whatever becomes of its groups.
+bool MayStopEarly(const TableScan& scan, const Group* group) {
+  return scan.limited && (group == nullptr || group->sorted);
+}
 
 std::shared_ptr<const PushedScan> PushScan(const TableScan& scan, const Group* group,
                                            const RuntimeFilter::Key* filters, Execution& x,

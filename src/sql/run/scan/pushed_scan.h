@@ -21,6 +21,9 @@ struct PushedScan {
   bool provisional = false;            ///< more may be pushed once the session has tested rows
 };
 
+/// Whether the reader of a scan may not need all its rows. `group`: as below.
+bool MayStopEarly(const TableScan& scan, const Group* group);
+
 /// `group`: directly above the scan, for the shards to aggregate if they can; null: none.
 /// `filters`: for them to test too; null: none. `frame`: what the scan is opened with.
 std::shared_ptr<const PushedScan> PushScan(const TableScan& scan, const Group* group,

@@ -17,7 +17,8 @@ COT_FUZZER(sql_types_row_scan_fuzz)(const std::uint8_t* bytes, std::size_t size)
   if (scan == nullptr) return 0;
   std::uint64_t rows = 0;
   while (const auto row = coterie::GetLengthPrefixed(rest)) {
-    scan->Add(*row, [] { return std::string("key"); });
+    if (scan->wants_keys()) scan->AddKey("key");
+    scan->AddInPlace(*row);
     ++rows;
   }
   const std::string answer = scan->Take();

@@ -8,6 +8,7 @@
 #include <cstdint>
 #include <string>
 #include <utility>
+#include <vector>
 
 #include "base/random.h"
 #include "coterie/pushdown.pb.h"
@@ -108,8 +109,7 @@ pushdown::Program ProgramOverAllTypes() {
 bool RunsOnDrawnRows(const pushdown::Program& program, Random& random, std::uint64_t rows) {
   const auto scan = RowScan::Open(program.SerializeAsString());
   if (scan == nullptr) return false;
-  for (std::uint64_t n = 0; n < rows; ++n)
-    scan->Add(DrawStoredRow(random), [] { return std::string("key"); });
+  for (std::uint64_t n = 0; n < rows; ++n) scan->Add(DrawStoredRow(random));
   const std::string answer = scan->Take();
   std::string_view page = answer;
   EXPECT_EQ(TakeScanPageHead(page).value_or(ScanPageHead()).rows_read, rows);
@@ -154,6 +154,49 @@ TEST(RowScan, RefusesOrRunsAnyProgram) {
   EXPECT_LT(accepted, 18'000U);
 }
 
+// Claim: the answer does not depend on where batches end, also among damaged rows.
+TEST(RowScan, AnswersAlikeInAnyBatches) {
+  Random random(3);
+  std::vector<std::string> rows(300);
+  for (std::string& row : rows) row = DrawStoredRow(random);
+  for (int compared = 0; compared < 300;) {
+    pushdown::Program program = ProgramOverAllTypes();
+    DrawUnchecked(random, 2, program.mutable_filter());
+    program.set_keys(random.Chance(0.3));
+    if (!program.keys()) {
+      pushdown::Fold& fold = *program.mutable_fold();
+      fold.set_sorted(random.Chance(0.5));
+      DrawUnchecked(random, 0, fold.add_keys());
+      pushdown::Aggregate& aggregate = *fold.add_aggregates();
+      aggregate.set_kind(static_cast<pushdown::Aggregate::Kind>(random.Below(5)));
+      DrawUnchecked(random, 0, aggregate.mutable_argument());
+    }
+    const auto batched = RowScan::Open(program.SerializeAsString());
+    if (batched == nullptr) continue;
+    const auto single = RowScan::Open(program.SerializeAsString());
+    for (const std::string& row : rows) {
+      for (RowScan* const scan : {batched.get(), single.get()}) {
+        if (scan->wants_keys()) scan->AddKey(row.substr(0, 12));
+        scan->Add(row);
+      }
+      single->Flush();
+    }
+    ASSERT_TRUE(batched->Take() == single->Take()) << compared;
+    ++compared;
+  }
+}
+
+// Claim: a batch takes no row beyond the limit of records.
+TEST(RowScan, EndsExactlyAtItsLimit) {
+  for (const std::size_t limit : {1U, 8U, 9U, 700U}) {
+    const auto scan =
+        RowScan::Open(ProgramOverAllTypes().SerializeAsString(), {.records_max = limit});
+    std::size_t rows = 0;
+    for (; rows < 1000 && !scan->full(); ++rows) scan->Add(std::string{kLayout, 0});
+    EXPECT_EQ(rows, limit);
+  }
+}
+
 // Claim: a costly filter ends its page early, though nothing passes it.
 TEST(RowScan, BoundsTheWorkOfAPage) {
   pushdown::Program program = ProgramOverAllTypes();
@@ -166,7 +209,7 @@ TEST(RowScan, BoundsTheWorkOfAPage) {
   ASSERT_NE(scan, nullptr);
   const std::string row{kLayout, 0};
   int rows = 0;
-  for (; rows < 10'000 && !scan->IsFull(1, 1); ++rows) scan->Add(row, nullptr);
+  for (; rows < 10'000 && !scan->full(); ++rows) scan->Add(row);
   EXPECT_GT(rows, 100);
   EXPECT_LT(rows, 1000);
   any.add_arguments()->set_type(type_oid::kBool);

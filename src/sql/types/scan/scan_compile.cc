@@ -22,10 +22,6 @@ std::optional<std::string_view> TakeStoredValue(Oid type, Form form, std::string
   return all.substr(0, all.size() - bytes.size());
 }
 
-bool IsOneStoredValue(Oid type, Form form, std::string_view bytes) {
-  return TakeStoredValue(type, form, bytes).has_value() && bytes.empty();
-}
-
 bool IsBooleanExpression(const ScanExpression* e) { return e->form == Form::kBoolean; }
 
 bool CheckInList(std::string_view elements, ScanExpression& e) {
@@ -152,23 +148,6 @@ bool CheckPredicate(const PushedExpression& source, ScanExpression& e) {
 
 }  // namespace
 
-bool ScanEvaluator::SetColumns(const pushdown::Program& program) {
-  constexpr std::size_t kTableColumnsMax = 1600;
-  table_columns_ = program.table_columns();
-  const auto count = static_cast<std::size_t>(program.columns_size());
-  if (table_columns_ > kTableColumnsMax || count > table_columns_) return false;
-  columns_.reserve(count);
-  for (const pushdown::Column& column : program.columns()) {
-    const Form form = FormOf(column.type());
-    if (!IsOneStoredValue(column.type(), form, column.missing())) return false;
-    const bool plain = form == Form::kInteger || form == Form::kText || form == Form::kNumeric ||
-                       form == Form::kPaddedText;
-    columns_.push_back(
-        {.type = column.type(), .form = form, .plain = plain, .missing = column.missing()});
-  }
-  return true;
-}
-
 ScanExpression* ScanEvaluator::CompileCondition(const pushdown::Expression& source, int depth) {
   ScanExpression* const out = Compile(source, depth);
   return out != nullptr && out->form == Form::kBoolean ? out : nullptr;
@@ -186,14 +165,19 @@ ScanExpression* ScanEvaluator::Compile(const pushdown::Expression& source, int d
     if (compiled == nullptr) return nullptr;
     e.arguments.push_back(compiled);
   }
-  return Check(source, e) ? &e : nullptr;
+  if (!Check(source, e)) return nullptr;
+  if (e.step != CompiledStep::kColumn) return &e;
+  // All uses of a column share its values.
+  return &*std::ranges::find_if(expressions_, [&](const ScanExpression& other) {
+    return other.step == e.step && other.number == e.number && other.type == e.type;
+  });
 }
 
 bool ScanEvaluator::Check(const pushdown::Expression& source, ScanExpression& e) const {
   switch (source.kind()) {
     case PushedExpression::COLUMN:
       e.step = CompiledStep::kColumn;
-      return e.number < columns_.size() && columns_[e.number].form == e.form;
+      return e.number < batch_.columns() && batch_.FormAt(e.number) == e.form;
     case PushedExpression::CONSTANT:
       if (!IsOneStoredValue(e.type, e.form, source.value())) return false;
       e.value = ScanValueOf(e.form, source.value());

@@ -1,4 +1,4 @@
-// Evaluates operands in the order in which run/evaluate.cc does, and skips the same ones. So a row
+// An error is a value here. It counts only if run/evaluate.cc would evaluate that operand, so a row
 // fails here whenever it would be an error there.
 
 #include "sql/types/scan/scan_expression.h"
@@ -15,26 +15,69 @@ namespace {
 
 using ScanStep = ScanExpression::Step;
 
-ScanValue OrderPasses(std::uint32_t orders, int order) {
-  const int bit = 1 + static_cast<int>(order > 0) - static_cast<int>(order < 0);
-  return ScanValue::OfBoolean((orders >> bit & 1) != 0);
+/// For a step that keeps NULL and failures.
+template <class Step>
+void MapPresent(Selection rows, const ScanValue* in, ScanValue* out, Step step) {
+  for (const std::size_t row : rows) out[row] = in[row].is_present() ? step(in[row]) : in[row];
 }
 
-ScanValue FindInList(const ScanExpression& e, ScanValue value) {
-  if (e.list.empty() && !e.has_null) return ScanValue::OfBoolean(false);
-  if (value.is_null()) return value;
-  const Form form = e.arguments[0]->form;
+/// `compare` returns a number below, equal to or above 0.
+template <class Order>
+void CompareEach(const ScanExpression& e, std::uint32_t orders, Selection rows, Order compare) {
+  const ScanValue* const left = e.arguments[0]->values;
+  const ScanValue* const right = e.arguments[1]->values;
+  ScanValue* const out = e.values;
+  for (const std::size_t row : rows) {
+    const ScanValue a = left[row];
+    const ScanValue b = right[row];
+    if (a.is_present() && b.is_present()) [[likely]] {
+      const int order = compare(a, b);
+      const int bit = static_cast<int>(order > 0) + static_cast<int>(order >= 0);
+      out[row] = ScanValue::OfInteger(orders >> bit & 1);
+    } else if (a.is_failed() || b.is_failed()) {
+      out[row] = ScanValue::Failed();
+    } else {
+      out[row] = e.step == ScanStep::kCompare ? ScanValue()
+                                              : ScanValue::OfBoolean(a.is_null() != b.is_null());
+    }
+  }
+}
+
+bool IsTextInScans(Form form) { return form == Form::kText || form == Form::kPaddedText; }
+
+inline bool AreScanTextsEqual(Form form, std::string_view a, std::string_view b) {
+  if (!a.empty() && !b.empty() && a.front() != b.front()) return false;
+  if (form == Form::kText) return a == b;
+  if (a.size() < b.size()) std::swap(a, b);
+  return a.starts_with(b) && a.find_first_not_of(' ', b.size()) == std::string_view::npos;
+}
+
+bool IsInScanList(const ScanExpression& e, Form form, ScanValue value) {
+  constexpr std::size_t kShortList = 8;
+  if (e.list.size() <= kShortList && IsTextInScans(form)) {
+    return std::ranges::any_of(
+        e.list, [&](ScanValue one) { return AreScanTextsEqual(form, value.bytes(), one.bytes()); });
+  }
   for (std::size_t low = 0, high = e.list.size(); low < high;) {
     const std::size_t middle = (low + high) / 2;
     const int order = CompareScanValues(form, value, e.list[middle]);
-    if (order == 0) return ScanValue::OfBoolean(true);
+    if (order == 0) return true;
     if (order < 0) {
       high = middle;
     } else {
       low = middle + 1;
     }
   }
-  return e.has_null ? ScanValue() : ScanValue::OfBoolean(false);
+  return false;
+}
+
+/// Of the steps that may give NULL a value. Requires: `value` has not failed.
+inline ScanValue TestScanValue(const ScanExpression& e, Form form, ScanValue value) {
+  if (e.step == ScanStep::kIsNull) return ScanValue::OfBoolean(value.is_null());
+  if (e.step == ScanStep::kIsTrue) return ScanValue::OfBoolean(value.is_true());
+  if (value.is_null()) return e.list.empty() && !e.has_null ? ScanValue::OfBoolean(false) : value;
+  const bool found = IsInScanList(e, form, value);
+  return e.has_null && !found ? ScanValue() : ScanValue::OfBoolean(found);
 }
 
 std::uint64_t FilterHashOf(Form form, ScanValue value) {
@@ -58,195 +101,214 @@ ScanValue CombineFast(const ScanExpression& e, ScanValue a, ScanValue b) {
   return ScanValue::OfInteger(*out);
 }
 
-constexpr std::size_t kPaddedBytes = 12;
-
-/// As ScanValueOf, if kPaddedBytes can be read where `stored` begins. A number then takes one load,
-/// and no loop whose length the processor would have to guess.
-ScanValue PaddedValueOf(Form form, std::string_view stored) {
-  const auto* const bytes = reinterpret_cast<const std::uint8_t*>(stored.data());
-  const auto load = [&](std::size_t offset) {
-    const std::uint64_t mask = (std::uint64_t{1} << 8 * (stored.size() - offset)) - 1;
-    return LoadFixed64(stored.data() + offset) & mask;
-  };
-  if (form == Form::kInteger && stored.size() <= 8) {
-    const std::uint64_t zigzag = load(1);
-    return ScanValue::OfInteger(static_cast<std::int64_t>(zigzag >> 1 ^ (0 - (zigzag & 1))));
-  }
-  if (form == Form::kNumeric && stored.size() >= 4 && stored.size() < kPaddedBytes &&
-      (bytes[1] == 1 || bytes[1] == 2) && bytes[2] <= SmallNumeric::kScaleMax && bytes[3] == 0) {
-    const auto units = static_cast<std::int64_t>(load(4));
-    return ScanValue::OfSmall({.units = bytes[1] == 2 ? -units : units, .scale = bytes[2]});
-  }
-  return ScanValueOf(form, stored);
-}
-
 }  // namespace
 
-bool ScanEvaluator::ReachMore(std::size_t count) {
-  const char* at = row_.bytes.data();
-  const char* const end = row_end_;
-  const std::size_t stored_count = row_.count;
-  const char* const nulls = row_.nulls.data();
-  StoredColumn* column = columns_.data() + reached_;
-  for (std::size_t i = reached_; i < count; ++i, ++column) {
-    if (i >= stored_count || (nulls[i / 8] >> i % 8 & 1) != 0) [[unlikely]] {
-      column->stored = i >= stored_count ? column->missing : kStoredNull;
-      continue;
-    }
-    if (at == end) return false;
-    const auto left = static_cast<std::size_t>(end - at);
-    std::size_t size = static_cast<unsigned char>(*at);
-    if (!column->plain || size - 1 >= 0x7f || size > left) [[unlikely]] {
-      std::string_view rest(at, left);
-      if (!PassOverAny(column->type, column->form, rest)) return false;
-      size = left - rest.size();
-    }
-    column->stored = {at, size};
-    at += size;
-  }
-  row_.bytes = {at, end};
-  reached_ = count;
-  return true;
+std::size_t ScanEvaluator::rows_max() const {
+  constexpr std::size_t kValuesMax = 16'384;
+  return std::min(kScanBatchRowsMax, kValuesMax / (1 + expressions_.size() + batch_.columns()));
 }
 
-bool ScanEvaluator::Append(ScanExpression& e, std::string& out) {
+Selection ScanEvaluator::Begin(std::span<const std::string_view> rows) {
+  constexpr std::size_t kStepWork = 8;
+  constexpr std::size_t kBatchWorkMax = 4'000'000;
+  // Most scans are short, so the room for values grows with the batches.
+  if (values_.size() < rows.size() * expressions_.size()) {
+    values_.clear();
+    values_.reserve(rows.size() * expressions_.size());
+    for (ScanExpression& e : expressions_)
+      e.values = &*values_.insert(values_.end(), rows.size(), e.value);
+  }
+  for (ScanExpression& e : expressions_) e.is_decoded = false;
+  held_.clear();
+  work_ += kStepWork * expressions_.size() * rows.size();
+  work_max_ = work_ + kBatchWorkMax;
+  const Selection opened = batch_.Begin(rows);
+  Narrow(opened);
+  return opened;
+}
+
+const ScanValue* ScanEvaluator::Evaluate(ScanExpression& e, Selection rows) {
+  if (e.step == ScanStep::kConstant || e.is_decoded || rows.empty()) return e.values;
   if (e.step == ScanStep::kColumn) {
-    if (!Reach(e.number + 1)) return false;
-    out += StoredOf(e.number);
-    return Charge(StoredOf(e.number).size());
+    batch_.Decode(e.number, rows, e.values);
+    e.is_decoded = rows.size() == rows_left_;
+  } else if (work_ <= work_max_) {
+    EvaluateStep(e, rows);
+  } else {
+    for (const std::size_t row : rows) e.values[row] = ScanValue::Failed();
   }
-  const ScanValue value = Evaluate(e);
-  const auto datum = value.is_failed() ? std::nullopt : DatumOfScanValue(e.type, value);
-  if (datum) AppendValue(e.type, *datum, out);
-  return datum.has_value() && Charge(value.size());
+  return e.values;
 }
 
-bool ScanEvaluator::Charge(std::size_t work) {
-  constexpr std::size_t kRowWorkMax = 500'000;
-  work_ += work;
-  return work_ - row_work_begin_ <= kRowWorkMax;
-}
-
-ScanValue ScanEvaluator::ValueOfColumn(std::size_t index) {
-  StoredColumn& column = columns_[index];
-  if (column.value_of_row == rows_) return column.value;
-  if (!Reach(index + 1)) return ScanValue::Failed();
-  column.value_of_row = rows_;
-  const std::string_view stored = column.stored;
-  const bool is_padded = index < row_.count && stored.size() > 1 &&
-                         row_end_ - stored.data() >= static_cast<std::ptrdiff_t>(kPaddedBytes);
-  const ScanValue value =
-      is_padded ? PaddedValueOf(column.form, stored) : ScanValueOf(column.form, stored);
-  column.value = value;
-  return value;
-}
-
-[[gnu::noinline]] ScanValue ScanEvaluator::EvaluateComparison(ScanExpression& e) {
-  const ScanValue a = Evaluate(*e.arguments[0]);
-  const ScanValue b = Evaluate(*e.arguments[1]);
-  if (a.is_present() && b.is_present()) {
-    work_ += a.size() / 8;
-    const int order = CompareScanValues(e.arguments[0]->form, a, b);
-    return e.step == ScanStep::kCompare ? OrderPasses(e.number, order)
-                                        : ScanValue::OfBoolean(order != 0);
+Selection ScanEvaluator::Filter(ScanExpression& condition, Selection rows, SelectionBuffer& out) {
+  if (condition.step == ScanStep::kAnd) {
+    EvaluateLogic(condition, rows, /*narrows=*/true);
+  } else {
+    Evaluate(condition, rows);
   }
-  if (a.is_failed() || b.is_failed()) return ScanValue::Failed();
-  if (e.step == ScanStep::kCompare) return {};
-  return ScanValue::OfBoolean(a.is_null() != b.is_null());
+  return SelectRows(rows, out, [values = condition.values](std::size_t row) {
+    return values[row].is_true() != values[row].is_failed();
+  });
 }
 
-// The steps are not inlined here, so that this is only a jump.
-ScanValue ScanEvaluator::EvaluateStep(ScanExpression& e) {
+void ScanEvaluator::EvaluateStep(ScanExpression& e, Selection rows) {
   switch (e.step) {
     case ScanStep::kCompare:
     case ScanStep::kDistinct:
-      return EvaluateComparison(e);
+      return EvaluateComparison(e, rows);
     case ScanStep::kAnd:
     case ScanStep::kOr:
-      return EvaluateLogic(e, e.step == ScanStep::kOr);
+      return EvaluateLogic(e, rows, /*narrows=*/false);
     case ScanStep::kCase:
     case ScanStep::kCoalesce:
-      return EvaluateChoice(e);
+      return EvaluateChoice(e, rows);
     case ScanStep::kCall:
     case ScanStep::kCast:
-      return EvaluateCall(e);
+      return EvaluateCall(e, rows);
     case ScanStep::kIntegerArithmetic:
     case ScanStep::kNumericArithmetic:
-      return EvaluateBinary(e);
+      return EvaluateArithmetic(e, rows);
     default:
-      return EvaluateUnary(e);
+      return EvaluateUnary(e, rows);
   }
 }
 
-[[gnu::noinline]] ScanValue ScanEvaluator::EvaluateUnary(ScanExpression& e) {
-  const ScanValue value = Evaluate(*e.arguments[0]);
-  if (value.is_failed() || !Charge(value.size())) return ScanValue::Failed();
-  if (e.step == ScanStep::kIsNull) return ScanValue::OfBoolean(value.is_null());
-  if (e.step == ScanStep::kIsTrue) return ScanValue::OfBoolean(value.is_true());
-  if (e.step == ScanStep::kInList) return FindInList(e, value);
-  if (value.is_null()) return value;
+void ScanEvaluator::EvaluateComparison(ScanExpression& e, Selection rows) {
+  constexpr std::uint32_t kEqual = 2;
+  constexpr std::uint32_t kNotEqual = 5;
+  for (ScanExpression* const argument : e.arguments) Evaluate(*argument, rows);
+  const std::uint32_t orders = e.step == ScanStep::kCompare ? e.number : kNotEqual;
+  const Form form = e.arguments[0]->form;
+  std::size_t bytes = 0;
+  if (form == Form::kInteger) {
+    CompareEach(e, orders, rows,
+                [](ScanValue a, ScanValue b) { return CompareScanValues(Form::kInteger, a, b); });
+  } else if (IsTextInScans(form) && (orders == kEqual || orders == kNotEqual)) {
+    CompareEach(e, orders, rows, [&](ScanValue a, ScanValue b) {
+      bytes += a.size();
+      return static_cast<int>(!AreScanTextsEqual(form, a.bytes(), b.bytes()));
+    });
+  } else {
+    CompareEach(e, orders, rows, [&](ScanValue a, ScanValue b) {
+      bytes += a.size();
+      return CompareScanValues(form, a, b);
+    });
+  }
+  work_ += bytes / 8;
+}
+
+void ScanEvaluator::EvaluateUnary(ScanExpression& e, Selection rows) {
+  const ScanValue* const in = Evaluate(*e.arguments[0], rows);
+  ScanValue* const out = e.values;
+  const Form form = e.arguments[0]->form;
+  if (IsTextInScans(form)) {
+    std::size_t bytes = 0;
+    for (const std::size_t row : rows) bytes += in[row].size();
+    work_ += bytes;
+  }
   switch (e.step) {
     case ScanStep::kNot:
-      return ScanValue::OfBoolean(!value.is_true());
+      return MapPresent(rows, in, out,
+                        [](ScanValue value) { return ScanValue::OfBoolean(!value.is_true()); });
     case ScanStep::kInFilter:
-      return ScanValue::OfBoolean(
-          bloom::MayContain(e.filter, FilterHashOf(e.arguments[0]->form, value)));
+      return MapPresent(rows, in, out, [form, filter = e.filter](ScanValue value) {
+        return ScanValue::OfBoolean(bloom::MayContain(filter, FilterHashOf(form, value)));
+      });
     case ScanStep::kLike:
-      return ScanValue::OfBoolean((e.pattern && e.pattern->Matches(value.bytes())) != e.negated);
+      return MapPresent(rows, in, out, [&](ScanValue value) {
+        return ScanValue::OfBoolean(e.pattern->Matches(value.bytes()) != e.negated);
+      });
     case ScanStep::kIntegerToNumeric:
-      return ScanValue::OfSmall({.units = value.integer(), .scale = 0});
+      return MapPresent(rows, in, out, [](ScanValue value) {
+        return ScanValue::OfSmall({.units = value.integer(), .scale = 0});
+      });
     case ScanStep::kTrimBlanks:
-      return ScanValue::OfBytes(WithoutBlanks(value.bytes()));
+      return MapPresent(rows, in, out, [](ScanValue value) {
+        return ScanValue::OfBytes(WithoutBlanks(value.bytes()));
+      });
+    case ScanStep::kSameValue:
+      return MapPresent(rows, in, out, [](ScanValue value) { return value; });
     default:
-      return value;
+      for (const std::size_t row : rows)
+        out[row] = in[row].is_failed() ? in[row] : TestScanValue(e, form, in[row]);
   }
 }
 
-[[gnu::noinline]] ScanValue ScanEvaluator::EvaluateBinary(ScanExpression& e) {
-  const ScanValue a = Evaluate(*e.arguments[0]);
-  if (!a.is_present()) return a;
-  const ScanValue b = Evaluate(*e.arguments[1]);
-  if (!b.is_present()) return b;
-  if (const ScanValue out = CombineFast(e, a, b); out.is_present()) return out;
-  return Apply(e, std::array{a, b});
+void ScanEvaluator::EvaluateArithmetic(ScanExpression& e, Selection rows) {
+  const ScanValue* const left = Evaluate(*e.arguments[0], rows);
+  const ScanValue* const right = Evaluate(*e.arguments[1], rows);
+  ScanValue* const out = e.values;
+  for (const std::size_t row : rows) {
+    const ScanValue a = left[row];
+    const ScanValue b = right[row];
+    if (!a.is_present() || !b.is_present()) [[unlikely]] {
+      out[row] = a.is_present() ? b : a;
+      continue;
+    }
+    const ScanValue fast = CombineFast(e, a, b);
+    out[row] = fast.is_present() ? fast : Apply(e, std::array{a, b});
+  }
 }
 
-[[gnu::noinline]] ScanValue ScanEvaluator::EvaluateLogic(ScanExpression& e, bool decides) {
-  bool unknown = false;
+// All rows begin as decided, so those that an argument decides only have to be left out.
+void ScanEvaluator::EvaluateLogic(ScanExpression& e, Selection rows, bool narrows) {
+  const bool decides = e.step == ScanStep::kOr;
+  ScanValue* const out = e.values;
+  for (const std::size_t row : rows) out[row] = ScanValue::OfBoolean(decides);
+  std::array<bool, kScanBatchRowsMax> unknown{};
+  SelectionBuffer open;
   for (ScanExpression* const argument : e.arguments) {
-    const ScanValue value = Evaluate(*argument);
-    if (value.is_null()) {
-      unknown = true;
-    } else if (value.is_failed() || value.is_true() == decides) {
-      return value;
-    }
+    const ScanValue* const in = Evaluate(*argument, rows);
+    rows = SelectRows(rows, open, [&](std::size_t row) {
+      if (in[row].is_present()) [[likely]]
+        return (in[row].integer() != 0) != decides;
+      out[row] = in[row].is_failed() ? in[row] : out[row];
+      unknown[row] = true;
+      return in[row].is_null();
+    });
+    if (narrows) Narrow(rows);
   }
-  return unknown ? ScanValue() : ScanValue::OfBoolean(!decides);
+  for (const std::size_t row : rows)
+    out[row] = unknown[row] ? ScanValue() : ScanValue::OfBoolean(!decides);
 }
 
-[[gnu::noinline]] ScanValue ScanEvaluator::EvaluateChoice(ScanExpression& e) {
+void ScanEvaluator::EvaluateChoice(ScanExpression& e, Selection rows) {
+  ScanValue* const out = e.values;
+  SelectionBuffer open;
+  SelectionBuffer buffer;
   for (std::size_t i = 0; i < e.arguments.size(); ++i) {
-    const ScanValue value = Evaluate(*e.arguments[i]);
-    if (value.is_failed() || i + 1 == e.arguments.size()) return value;
+    const ScanValue* const in = Evaluate(*e.arguments[i], rows);
+    for (const std::size_t row : rows) out[row] = in[row];
+    if (i + 1 == e.arguments.size()) return;
     if (e.step == ScanStep::kCoalesce) {
-      if (value.is_present()) return value;
-    } else if (++i; value.is_true()) {
-      return Evaluate(*e.arguments[i]);
+      rows = SelectRows(rows, open, [in](std::size_t row) { return in[row].is_null(); });
+      continue;
     }
+    const Selection chosen =
+        SelectRows(rows, buffer, [in](std::size_t row) { return in[row].is_true(); });
+    rows = SelectRows(rows, open,
+                      [in](std::size_t row) { return !in[row].is_failed() && !in[row].is_true(); });
+    const ScanValue* const then = Evaluate(*e.arguments[++i], chosen);
+    for (const std::size_t row : chosen) out[row] = then[row];
   }
-  return {};
+  for (const std::size_t row : rows) out[row] = {};
 }
 
-[[gnu::noinline]] ScanValue ScanEvaluator::EvaluateCall(ScanExpression& e) {
+void ScanEvaluator::EvaluateCall(ScanExpression& e, Selection rows) {
+  SelectionBuffer open;
+  for (ScanExpression* const argument : e.arguments) {
+    const ScanValue* const in = Evaluate(*argument, rows);
+    for (const std::size_t row : rows) e.values[row] = in[row];
+    rows = SelectRows(rows, open, [in](std::size_t row) { return in[row].is_present(); });
+  }
   std::array<ScanValue, kScanArgumentsMax> values;
-  for (std::size_t i = 0; i < e.arguments.size(); ++i) {
-    values[i] = Evaluate(*e.arguments[i]);
-    if (!values[i].is_present()) return values[i];
+  for (const std::size_t row : rows) {
+    for (std::size_t i = 0; i < e.arguments.size(); ++i) values[i] = e.arguments[i]->values[row];
+    e.values[row] = Apply(e, std::span(values).first(e.arguments.size()));
   }
-  return Apply(e, std::span(values).first(e.arguments.size()));
 }
 
-[[gnu::noinline]] ScanValue ScanEvaluator::Apply(ScanExpression& e,
+[[gnu::noinline]] ScanValue ScanEvaluator::Apply(const ScanExpression& e,
                                                  std::span<const ScanValue> values) {
   constexpr std::size_t kCallWork = 200;
   constexpr std::size_t kByteWork = 16;
@@ -274,9 +336,9 @@ ScanValue ScanEvaluator::EvaluateStep(ScanExpression& e) {
   // How long it took to fail is not known.
   constexpr std::size_t kErrorWork = 100'000;
   const std::size_t made = !out ? kErrorWork : out->is_text() ? out->text().size() * kByteWork : 0;
-  if (!Charge(made) || !out) return ScanValue::Failed();
-  e.held = std::move(*out);
-  return ScanValueIn(e.type, e.held);
+  work_ += made;
+  if (made > kValueWorkMax || !out) return ScanValue::Failed();
+  return ScanValueIn(e.type, held_.emplace_back(std::move(*out)));
 }
 
 }  // namespace coterie::sql

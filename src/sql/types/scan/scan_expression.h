@@ -11,6 +11,7 @@
 
 #include "coterie/pushdown.pb.h"
 #include "sql/types/function.h"
+#include "sql/types/scan/row_batch.h"
 #include "sql/types/scan/scan_functions.h"
 #include "sql/types/scan/scan_value.h"
 
@@ -56,11 +57,11 @@ struct ScanExpression {
   std::string_view filter{};
   const Function* function = nullptr;
   std::optional<PlainLikePattern> pattern{};
-  Datum held{};  ///< what its last value points into
+  ScanValue* values = nullptr;  ///< one for each row of the batch
+  bool is_decoded = false;      ///< kColumn: for all rows that are left of the batch
 };
 
-/// Evaluates the expressions of one program on stored rows, in place. It goes through a row only as
-/// far as the columns that are asked for.
+/// Evaluates the expressions of one program on batches of stored rows, with one loop for each step.
 class ScanEvaluator {
  public:
   static constexpr int kDepthMax = 32;
@@ -68,76 +69,61 @@ class ScanEvaluator {
   static constexpr std::size_t kListMax = 10'000;       ///< elements of one IN
 
   /// Call it first. False: they are not valid. `program` outlives this.
-  bool SetColumns(const pushdown::Program& program);
+  bool SetColumns(const pushdown::Program& program) { return batch_.SetColumns(program); }
   /// Null: it is not valid, or not for a shard to compute. `source` outlives its evaluation.
   ScanExpression* Compile(const pushdown::Expression& source, int depth = 0);
   /// The same of one that has to be boolean.
   ScanExpression* CompileCondition(const pushdown::Expression& source, int depth = 0);
 
-  /// False: it is no row of the table, or a large one. `row` outlives the values computed of it.
-  bool Begin(std::string_view row) {
-    reached_ = 0;
-    ++rows_;
-    row_end_ = row.data() + row.size();
-    row_work_begin_ = work_;
-    work_ += kStepWork * expressions_.size();
-    return OpenStored(table_columns_, row, &row_);
-  }
-  /// Finds the first `count` columns of the row. False: it is damaged.
-  bool Reach(std::size_t count) { return count <= reached_ || ReachMore(count); }
-  /// As AppendValue wrote it. Requires: Reach has found it.
-  std::string_view StoredOf(std::size_t column) const { return columns_[column].stored; }
+  /// How many rows a batch may have, so that its memory is bounded. Call it after Compile.
+  std::size_t rows_max() const;
+  /// As RowBatch::Begin.
+  Selection Begin(std::span<const std::string_view> rows);
+  /// Says that only these rows of the batch are evaluated from now on.
+  void Narrow(Selection rows) { rows_left_ = rows.size(); }
+  RowBatch& batch() { return batch_; }
 
-  /// Valid until the expression is evaluated again.
-  ScanValue Evaluate(ScanExpression& e) {
-    if (e.step == ScanExpression::Step::kColumn) return ValueOfColumn(e.number);
-    return e.step == ScanExpression::Step::kConstant ? e.value : EvaluateStep(e);
-  }
-  /// Appends its value as AppendValue does. False: it has failed.
-  bool Append(ScanExpression& e, std::string& out);
+  /// Returns `e.values`, which then has the values of those rows, until the next batch.
+  const ScanValue* Evaluate(ScanExpression& e, Selection rows);
+  /// Returns those for which the condition is true or has failed, which its `values` tell apart.
+  /// Only the former may be evaluated further, after Narrow. Requires: `rows` are all that are
+  /// left.
+  Selection Filter(ScanExpression& condition, Selection rows, SelectionBuffer& out);
 
   /// What all rows have cost so far, in nanoseconds at the most, about.
   std::size_t work() const { return work_; }
+  /// False: that is too much for one value, or the batch has cost too much.
+  bool Charge(std::size_t work) {
+    if (work > kValueWorkMax) return false;
+    work_ += work;
+    return work_ <= work_max_;
+  }
 
  private:
-  static constexpr std::size_t kStepWork = 8;
-  struct StoredColumn {
-    Oid type;
-    Form form;
-    bool plain;  // the first byte of a short value is its length
-    std::string_view missing;
-    std::string_view stored{};  // in the current row
-    ScanValue value{};
-    std::uint64_t value_of_row = 0;  // as rows_ counts
-  };
+  static constexpr std::size_t kValueWorkMax = 500'000;
 
   // scan_compile.cc
   bool Check(const pushdown::Expression& source, ScanExpression& e) const;
 
-  bool ReachMore(std::size_t count);
-  ScanValue ValueOfColumn(std::size_t index);
-  ScanValue EvaluateComparison(ScanExpression& e);
-  ScanValue EvaluateStep(ScanExpression& e);
-  ScanValue EvaluateUnary(ScanExpression& e);
-  ScanValue EvaluateBinary(ScanExpression& e);
-  ScanValue EvaluateLogic(ScanExpression& e, bool decides);
-  ScanValue EvaluateChoice(ScanExpression& e);
-  ScanValue EvaluateCall(ScanExpression& e);
+  void EvaluateStep(ScanExpression& e, Selection rows);
+  void EvaluateComparison(ScanExpression& e, Selection rows);
+  void EvaluateUnary(ScanExpression& e, Selection rows);
+  void EvaluateArithmetic(ScanExpression& e, Selection rows);
+  /// `narrows`: the rows that it decides are not evaluated any further.
+  void EvaluateLogic(ScanExpression& e, Selection rows, bool narrows);
+  void EvaluateChoice(ScanExpression& e, Selection rows);
+  void EvaluateCall(ScanExpression& e, Selection rows);
   /// Its function or cast, by the code that sessions use.
-  ScanValue Apply(ScanExpression& e, std::span<const ScanValue> values);
-  /// False: the row has cost too much.
-  bool Charge(std::size_t work);
+  ScanValue Apply(const ScanExpression& e, std::span<const ScanValue> values);
 
-  std::size_t table_columns_ = 0;
-  std::vector<StoredColumn> columns_;
+  RowBatch batch_;
   std::deque<ScanExpression> expressions_;
+  std::vector<ScanValue> values_;  // of all expressions
+  std::deque<Datum> held_;         // what the values of calls point into
   const CallContext context_{.result_bytes_max = 64U << 10};
-  StoredValues row_;         // what is left of it
-  std::size_t reached_ = 0;  // columns
-  const char* row_end_ = nullptr;
-  std::uint64_t rows_ = 0;
+  std::size_t rows_left_ = 0;
   std::size_t work_ = 0;
-  std::size_t row_work_begin_ = 0;
+  std::size_t work_max_ = 0;  // at the end of this batch
 };
 
 }  // namespace coterie::sql

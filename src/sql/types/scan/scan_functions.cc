@@ -145,7 +145,10 @@ bool PlainLikePattern::Matches(std::string_view text) const {
   if (!text.ends_with(sections_.back())) return false;
   text.remove_suffix(sections_.back().size());
   for (std::size_t i = 1; i + 1 < sections_.size(); ++i) {
-    const std::size_t at = FindText(text, sections_[i]);
+    // Preparing a search in linear time costs more than searching a short text.
+    constexpr std::size_t kShortTextBytes = 128;
+    const std::size_t at =
+        text.size() <= kShortTextBytes ? text.find(sections_[i]) : FindText(text, sections_[i]);
     if (at == std::string_view::npos) return false;
     text.remove_prefix(at + sections_[i].size());
   }

@@ -1,5 +1,7 @@
 #include "sql/types/scan/scan_page.h"
 
+#include <algorithm>
+
 #include "base/coding.h"
 #include "base/status.h"
 #include "coterie/pushdown.pb.h"
@@ -18,6 +20,29 @@ SqlResult<ScanPageHead> TakeScanPageHead(std::string_view& page) {
     *field = *value;
   }
   return head;
+}
+
+void AppendScanPageHead(const ScanPageHead& head, std::string& out) {
+  for (const std::uint64_t field : {head.rows_read, head.records, head.row_bytes_max})
+    PutVarint(out, field);
+}
+
+std::string JoinScanPages(const std::vector<std::string_view>& pages) {
+  std::vector<std::string_view> records = pages;
+  ScanPageHead all;
+  std::size_t bytes = 0;
+  for (std::string_view& page : records) {
+    bytes += page.size();
+    const ScanPageHead head = TakeScanPageHead(page).value_or(ScanPageHead());
+    all.rows_read += head.rows_read;
+    all.records += head.records;
+    all.row_bytes_max = std::max(all.row_bytes_max, head.row_bytes_max);
+  }
+  std::string out;
+  out.reserve(bytes);
+  AppendScanPageHead(all, out);
+  for (const std::string_view some : records) out += some;
+  return out;
 }
 
 std::shared_ptr<const std::string> SampleProgram(double rate, std::uint64_t seed) {

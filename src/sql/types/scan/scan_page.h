@@ -30,10 +30,13 @@ enum class ScanRecord : char {
   kGroup = 3,
 };
 
+void AppendScanPageHead(const ScanPageHead& head, std::string& out);
 /// XX001.
 std::unexpected<SqlError> UnreadablePage();
 /// Takes it off the front. Error: XX001.
 SqlResult<ScanPageHead> TakeScanPageHead(std::string_view& page);
+/// One answer for consecutive pages of one program. Requires: a RowScan has made each.
+std::string JoinScanPages(const std::vector<std::string_view>& pages);
 
 /// A program that draws each row with the probability `rate`. Requires: 0 < rate <= 1.
 std::shared_ptr<const std::string> SampleProgram(double rate, std::uint64_t seed);

@@ -43,8 +43,10 @@ class ScanValue {
   bool is_present() const { return (tag_ & kPresent) != 0; }
   bool is_null() const { return tag_ == 0; }
   bool is_failed() const { return tag_ == kFailed; }
-  bool is_true() const { return is_present() && word_ != 0; }
+  bool is_true() const { return (tag_ & kPresent & static_cast<std::uint64_t>(word_ != 0)) != 0; }
   bool is_small() const { return (tag_ & kSmall) != 0; }
+  /// Whether both are small numerics of one scale, whose integer() can be compared and added.
+  bool has_scale_of(ScanValue other) const { return tag_ == other.tag_ && is_small(); }
 
   std::int64_t integer() const { return word_; }
   double real() const { return std::bit_cast<double>(word_); }
@@ -71,6 +73,11 @@ class ScanValue {
 /// How NULL is stored where no bitmap says so.
 inline constexpr std::string_view kStoredNull("\0", 1);
 
+/// Whether the bytes are exactly one value, as AppendValue writes it.
+inline bool IsOneStoredValue(Oid type, Form form, std::string_view bytes) {
+  return PassOverStored(type, form, bytes) && bytes.empty();
+}
+
 /// `stored`: exactly one value, as PassOverStored found it, or kStoredNull.
 ScanValue ScanValueOf(Form form, std::string_view stored);
 
@@ -84,7 +91,7 @@ bool IsComparedInScans(Form form);
 int CompareAnyScanValues(Form form, ScanValue a, ScanValue b);
 /// As Compare. Requires: both are present.
 inline int CompareScanValues(Form form, ScanValue a, ScanValue b) {
-  if (form == Form::kInteger)
+  if (form == Form::kInteger || a.has_scale_of(b))
     return static_cast<int>(a.integer() > b.integer()) -
            static_cast<int>(a.integer() < b.integer());
   if (a.is_small() && b.is_small()) return CompareSmall(a.small(), b.small());
