@@ -2,7 +2,8 @@
 """The 22 queries of TPC-H on one node, beside Debian's PostgreSQL 15 without parallel workers.
 
 Both servers get the same primary keys and indexes on the foreign keys, and are analyzed. The data comes from PyPI's tpchgen-cli and the
-queries from Maven's io.trino.tpch:tpch; both are fetched when first needed. Each query runs --runs times, and its shortest time counts.
+queries from Maven's io.trino.tpch:tpch; both are fetched when first needed. Each query runs --runs times, and the median counts.
+--memory-mib is the node's `memory` and PostgreSQL's shared_buffers. Sorts and hash tables spill above 64 MiB on both.
 The exit code is 1 if a result differs or a query fails. This is not an audited TPC-H result.
 """
 
@@ -60,21 +61,28 @@ class Measured:
 
 
 class KeptPostgres(Postgres):  # its directory outlives it
+    def set_memory(self, mib: int) -> None:
+        self.settings = f"-c shared_buffers={mib}MB -c work_mem=64MB -c hash_mem_multiplier=1"
+
     def start(self) -> None:
         data = self.directory / "0"
         if not data.exists():
             super().start()
-            return
+            self.stop()
         self.run("pg_ctl", "-D", data, "-w", "-l", self.directory / "0.log", "-o",
-                 f"-k '' -h {self.host} -c max_parallel_workers_per_gather=0", "start")
+                 f"-k '' -h {self.host} -c max_parallel_workers_per_gather=0 {self.settings}", "start")
         self.pids.append(int((data / "postmaster.pid").read_text().split()[0]))
 
     def stop(self) -> None:
         if self.pids:
             self.run("pg_ctl", "-D", self.directory / "0", "-m", "fast", "stop")
+            self.pids.clear()
 
 
 class KeptNode(OneNode):
+    def set_memory(self, mib: int) -> None:
+        self.environment["COTERIE_MEMORY"] = f"{mib}MiB"
+
     def stop(self) -> None:
         subprocess.run([self.binary, "demo", "--stop", "--dir", self.directory], capture_output=True, env=self.environment, check=False)
 
@@ -139,7 +147,7 @@ def run_query(cursor: Any, statements: list[str], pid: int, runs: int) -> Measur
             cpu_times.append(process_seconds(pid) - before)
     except psycopg2.Error as error:
         return Measured(error=str(error).splitlines()[0])
-    return Measured(min(times), min(cpu_times), [list(row) for row in cursor.fetchall()])
+    return Measured(statistics.median(times), statistics.median(cpu_times), [list(row) for row in cursor.fetchall()])
 
 
 @contextlib.contextmanager
@@ -158,6 +166,7 @@ def running(system: Any) -> Iterator[Any]:
 def measure(server: str, scale: str, home: Path, options: argparse.Namespace) -> dict[int, Measured]:
     queries = fetch_queries(options.downloads)
     system = SERVERS[server](options.binary.resolve(), home)
+    system.set_memory(options.memory_mib)
     loaded, results = home / f"{server}.loaded", {}
     print(f"scale {scale}: {server}", file=sys.stderr)
     with running(system) as cursor:
@@ -211,7 +220,7 @@ def print_table(scale: str, pairs: dict[int, tuple[Measured, Measured]], summary
               f"| {theirs.cpu_seconds * 1000:,.0f} | {ours.cpu_seconds * 1000:,.0f} | {ratios[-1][1]:.1f} | {result} |")
     if ratios and len(ratios) == len(pairs):
         elapsed, cpu = zip(*ratios, strict=True)
-        print(f"| median | | | {statistics.median(elapsed):.1f} | | | {statistics.median(cpu):.1f} | |")
+        print(f"| median | | | {statistics.median(elapsed):.2f} | | | {statistics.median(cpu):.2f} | |")
         print(f"| maximum | | | {max(elapsed):.1f} | | | {max(cpu):.1f} | |")
     print()
     return len(ratios) == len(pairs)
@@ -226,6 +235,7 @@ def parse_options() -> argparse.Namespace:
     parser.add_argument("--only", choices=SERVERS, help="run one server, and compare with the other's results in --keep")
     parser.add_argument("--keep", type=Path, metavar="DIRECTORY", help="keep the loaded servers and their results there, and reuse them")
     parser.add_argument("--downloads", type=Path, default=ROOT / "build/tpch", help="for the generator, its files and the queries")
+    parser.add_argument("--memory-mib", type=int, default=4096, help="for each server; the default holds scale 1")
     parser.add_argument("--runs", type=int, default=3)
     parser.add_argument("--timeout", type=int, default=600, help="seconds for one query")
     parser.add_argument("--explain", action="store_true", help="also print each plan, with EXPLAIN ANALYZE")
