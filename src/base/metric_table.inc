@@ -179,6 +179,7 @@ COT_METRIC(kTransactionRequests, kCounter, "coterie_transaction_requests_total",
 COT_METRIC(kTransactionSkippedKeys, kCounter, "coterie_transaction_skipped_keys_total", "", "Deleted keys, and keys written after the time of the read, that range shards stepped over for this node's transactions.")
 COT_METRIC(kSqlRowsRead, kCounter, "coterie_sql_rows_read_total", "", "Table rows and index entries that shards read for the SQL sessions of this node.")
 COT_METRIC(kSqlRowsSent, kCounter, "coterie_sql_rows_sent_total", "", "Rows, index entries and partial aggregates that shards sent to the SQL sessions of this node.")
+COT_METRIC(kSqlParallelRows, kCounter, "coterie_sql_parallel_rows_total", "", "Table rows that the shards of this node have filtered or aggregated on other cores than their own.")
 COT_METRIC(kSqlSessions, kGauge, "coterie_sql_sessions", "state", "SQL sessions of this node: active, idle, idle_in_transaction or failed_transaction.")
 COT_METRIC(kSqlLockWaits, kGauge, "coterie_sql_lock_waits", "", "SQL sessions of this node that wait for a row, table or advisory lock.")
 COT_METRIC(kSqlLongTransactions, kGauge, "coterie_sql_long_transactions", "", "SQL transactions of this node that have been open for more than five minutes.")

@@ -60,6 +60,11 @@ class World {
   /// Runs `work` off the reactor (in simulation: inline, after a simulated delay) and resumes when
   /// it is done. `work` owns everything it touches: it may outlive the awaiting frame.
   virtual Task<void> Offload(std::function<void()> work) = 0;
+  /// The same for a few milliseconds of computation that the reactor could also do itself. It has
+  /// threads of its own, so no disk operation waits behind it. Requires: HasSpareCore.
+  virtual Task<void> Compute(std::function<void()> work) { return Offload(std::move(work)); }
+  /// Whether Compute would begin more work soon.
+  virtual bool HasSpareCore() { return true; }
   /// Ends the process as after an unrecoverable fault (a failed fsync). In simulation the node
   /// crashes: its scope is destroyed at the end of this turn and the call returns; do nothing after
   /// it.

@@ -30,6 +30,8 @@ coterie_test(server_mesh_mutants_test SOURCES ../mesh/rules_test.cc ../mesh/xds/
   DEPS coterie_server coterie_runtime_sim)
 coterie_test(server_placed_objects_test SOURCES chunk_index_sim_test.cc placed_tables_sim_test.cc
   DEPS coterie_server coterie_runtime_sim)
+coterie_test(server_parallel_scan_test SOURCES parallel_scan_sim_test.cc
+  DEPS coterie_server coterie_runtime_sim)
 coterie_test(server_table_locks_test SOURCES table_locks_sim_test.cc
   DEPS coterie_server coterie_runtime_sim)
 coterie_test(server_spread_test SOURCES spread_sim_test.cc

@@ -10,6 +10,7 @@
 #include "node/kind/feeds.h"
 #include "node/ordered/forward.h"
 #include "node/ordered/proposals.h"
+#include "node/shards/parallel_scan.h"
 #include "storage/nonblocking_read.h"
 #include "storage/write_stall.h"
 #include "txn/departures.h"
@@ -39,6 +40,8 @@ bool Reads(const txn::Request& request) {
   return request.has_read() || request.has_refresh() || request.has_lock() || request.has_check() ||
          request.has_prove() || request.has_close();
 }
+
+bool IsLongScan(const txn::Request& request) { return request.read().limit() == txn::kOnlyValues; }
 
 /// Whether a quorum must confirm the leader before it answers.
 bool NeedsBarrier(const txn::Request& request) {
@@ -239,7 +242,8 @@ runtime::Task<Result<txn::Reply>> RangeGroup::Lead(txn::Request request, Term te
     COT_CO_TRY(co_await CatchUp(term, deadline));
   }
   const bool unconfirmed = request.lock().unconfirmed();
-  auto answer = Answer(std::move(request), term, came, deadline);
+  auto answer = IsLongScan(request) ? AnswerScan(std::move(request), term, came, deadline)
+                                    : Answer(std::move(request), term, came, deadline);
   auto reply = co_await std::move(answer);
   // These are reads that neither a log entry nor a commit confirms. A later leader may have changed
   // the key.
@@ -289,7 +293,9 @@ runtime::Task<Result<txn::Reply>> RangeGroup::LeadMany(txn::Request together, Te
       co_await runtime::Yield(world_.executor());
     }
     if (PutOff(one, bytes, all)) continue;
-    COT_CO_ASSIGN(*all.add_replies(), co_await Answer(std::move(one), term, came, deadline));
+    auto answer = IsLongScan(one) ? AnswerScan(std::move(one), term, came, deadline)
+                                  : Answer(std::move(one), term, came, deadline);
+    COT_CO_ASSIGN(*all.add_replies(), co_await std::move(answer));
     bytes += all.replies().rbegin()->ByteSizeLong();
   }
   co_return all;
@@ -306,7 +312,7 @@ runtime::Task<Result<txn::Reply>> RangeGroup::Answer(txn::Request request, Term 
   if (!repeatable && storage::DiskIsCold(world_)) {
     co_await storage::Prefetch([&] { ranges::PrefetchRequest(store_, request); });
   }
-  const bool scans = request.read().limit() == txn::kOnlyValues;
+  const bool scans = IsLongScan(request);
   const std::uint64_t client = TransactionOf(request);
   if (!scans && client != 0) among_.scans->OnRequest(client);
   const auto decide = [&]() -> Result<Decision> {
@@ -364,6 +370,19 @@ runtime::Task<Result<txn::Reply>> RangeGroup::Answer(txn::Request request, Term 
     co_await AwaitKey(&request, &decision, patience);
     if (locked) unlocked = world_.Now();
   }
+}
+
+// All pages are read at the time of the first, so its barrier covers them.
+runtime::Task<Result<txn::Reply>> RangeGroup::AnswerScan(txn::Request request, Term term,
+                                                         Instant came, Instant deadline) {
+  constexpr Duration kJoinPagesFor = 50ms;
+  COT_CO_ASSIGN(txn::Reply first, co_await Answer(request, term, came, deadline));
+  ScannedShard shard{.world = world_, .pacer = *among_.scans, .read = [=, this](txn::Request page) {
+                       return Answer(std::move(page), term, came, /*deadline=*/came);
+                     }};
+  co_return co_await ScanInParallel(std::move(shard), std::move(*request.mutable_read()),
+                                    std::move(first),
+                                    came + std::min(kJoinPagesFor, (deadline - came) / 4));
 }
 
 runtime::Task<void> RangeGroup::AwaitKey(const txn::Request* request, const Decision* blocked,

@@ -107,6 +107,9 @@ class RangeGroup final : public RangeReplica, public ModelGroup {
   /// The part of Lead that follows once it is known to lead still. `came`: the request.
   runtime::Task<Result<txn::Reply>> Answer(txn::Request request, Term term, Instant came,
                                            Instant deadline);
+  /// The same for a long scan, whose reply may join several pages (parallel_scan.h).
+  runtime::Task<Result<txn::Reply>> AnswerScan(txn::Request request, Term term, Instant came,
+                                               Instant deadline);
   /// Until the first key of `blocked` may be free for `request`, or `until` comes.
   runtime::Task<void> AwaitKey(const txn::Request* request, const Decision* blocked, Instant until);
   // range_past.cc

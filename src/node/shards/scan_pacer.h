@@ -19,6 +19,8 @@ class ScanPacer final : runtime::Timer {
 
   bool paused() const { return iterations_left_ > 0; }
   runtime::Notification& resumed() { return resumed_; }
+  /// Whether other transactions have lately used the reactor during a scan.
+  bool contended() const { return executor_.Now() < contended_until_; }
   /// The limit for the next page.
   std::size_t page_bytes() const;
 
@@ -28,7 +30,6 @@ class ScanPacer final : runtime::Timer {
   void OnRequest(std::uint64_t transaction);
 
  private:
-  bool contended() const { return executor_.Now() < contended_until_; }
   void Fire() override;
 
   runtime::Executor& executor_;

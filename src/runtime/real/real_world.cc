@@ -18,6 +18,7 @@
 
 #include "base/utf8.h"
 #include "runtime/real/process_limits.h"
+#include "runtime/real/reactor_ground.h"
 #include "runtime/real/recent_log.h"
 
 namespace coterie::runtime {
@@ -59,6 +60,17 @@ Logger::Sink ToStderr(decltype(RealOptions::log_line) line_of) {
 }
 
 constexpr std::size_t kPendingSignalsMax = 16;
+
+/// One reactor cannot prepare work for more.
+constexpr std::size_t kComputeThreadsMax = 8;
+/// The computations of all reactors that run or are queued.
+std::atomic<std::size_t> computations = 0;
+
+/// Makes the kernel prefer reactors to this thread, without starving it.
+void LowerThreadPriority() {
+  constexpr int kNiceness = 3;
+  [[maybe_unused]] thread_local const int result = ::nice(kNiceness);
+}
 
 }  // namespace
 
@@ -160,6 +172,25 @@ std::size_t RealWorld::DescriptorsMax() { return DescriptorsMaxNow(); }
 Task<void> RealWorld::Offload(std::function<void()> work) {
   const bool done = co_await pool_.Run([work = std::move(work)] {
     work();
+    return true;
+  });
+  COT_ASSERT(done);
+}
+
+bool RealWorld::HasSpareCore() {
+  static const std::size_t other_cores = ProcessorsNow() - 1;
+  // One more is queued for each core, so that none is idle while the reactor computes.
+  if (computations.load(std::memory_order_relaxed) >= 2 * other_cores) return false;
+  if (!compute_pool_) compute_pool_.emplace(reactor_, std::min(other_cores, kComputeThreadsMax));
+  return !reactor_.failure();  // the threads could not start
+}
+
+Task<void> RealWorld::Compute(std::function<void()> work) {
+  ++computations;
+  const bool done = co_await compute_pool_->Run([work = std::move(work)] {
+    LowerThreadPriority();
+    work();
+    --computations;
     return true;
   });
   COT_ASSERT(done);

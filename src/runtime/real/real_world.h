@@ -54,6 +54,8 @@ class RealWorld final : public World {
   ProcessUsage Usage() override;
   std::size_t DescriptorsMax() override;
   Task<void> Offload(std::function<void()> work) override;
+  Task<void> Compute(std::function<void()> work) override;
+  bool HasSpareCore() override;
   /// Logs `reason` and ends the process with exit code 70 at once; nothing is flushed or unwound.
   [[noreturn]] void Crash(std::string_view reason) override;
 
@@ -75,6 +77,7 @@ class RealWorld final : public World {
   Reactor reactor_;
   std::unique_ptr<Signals> signals_;  // before the pool: its threads inherit the signal mask
   OffloadPool pool_;
+  std::optional<OffloadPool> compute_pool_;  // starts when it is first needed
   Logger log_;
   Random random_;
   RealNetwork network_;
