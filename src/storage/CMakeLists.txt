@@ -2,6 +2,7 @@ coterie_library(coterie_storage
   SOURCES backup_block.cc durable_dir.cc engine.cc engine_home.cc engine_memory.cc engine_space.cc snapshot_stream.cc version_map.cc
           job_position.cc nonblocking_read.cc scrub.cc wal_scrub.cc slow_engine.cc write_stall.cc
           wal.cc wal_batch.cc wal_end_mark.cc wal_format.cc wal_index.cc wal_recovery.cc wal_replay.cc wal_segment_reader.cc wal_segments.cc
+          packed/block_editor.cc packed/block_map.cc packed/engine.cc packed/iterator.cc packed/loader.cc packed/memory.cc
           segments/collector.cc segments/commit.cc segments/engine.cc segments/format.cc segments/iterator.cc segments/pending.cc
           segments/reader.cc segments/scrub.cc segments/writer.cc
   DEPS coterie_crdt coterie_runtime xxhash)

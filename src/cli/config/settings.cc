@@ -70,6 +70,12 @@ Status SetRequestMemory(std::string_view text, std::size_t& bytes) {
   return Ok();
 }
 
+Status SetPackedCache(std::string_view text, std::size_t& bytes) {
+  if (Lowercase(text) != "auto") return SetBytes<0, 1024 * kGiB>(text, bytes);
+  bytes = SIZE_MAX;
+  return Ok();
+}
+
 Status SetLogFormat(std::string_view text, LogFormat& format) {
   for (const LogFormat f : {LogFormat::kText, LogFormat::kJson}) {
     if (Lowercase(text) == NameOf(f)) {
@@ -440,6 +446,12 @@ const std::array kSettings = {
             [](Text t, NodeConfig& c) { return SetRequestMemory(t, c.request_memory); },
             [](const NodeConfig& c) {
               return c.request_memory == 0 ? std::string("auto") : BytesText(c.request_memory);
+            }},
+    Setting{"packed_cache", "BYTES|auto",
+            "limit of the cache of SQL rows and other range keys, within memory; 0 disables it",
+            [](Text t, NodeConfig& c) { return SetPackedCache(t, c.packed_cache); },
+            [](const NodeConfig& c) {
+              return c.packed_cache == SIZE_MAX ? std::string("auto") : BytesText(c.packed_cache);
             }},
     Setting{"redis_history_kept", "DURATION",
             "how long a Raft keyspace that Redis clients write to keeps old revisions",

@@ -6,8 +6,10 @@
 #include <utility>
 
 #include "base/assert.h"
+#include "base/coding.h"
 #include "base/knob.h"
 #include "model/ranges/layout.h"
+#include "storage/packed_block.h"
 #include "storage/skip_limit.h"
 
 namespace coterie::ranges {
@@ -25,6 +27,21 @@ std::optional<Lookups::Version> Parse(std::string_view record, std::string_view 
                           .removed = version->removed,
                           .value = std::string(version->value),
                           .bytes = record.size() + bytes.size()};
+}
+
+/// As Parse, but it reuses the memory of `out`. False: the record is damaged.
+bool ParsePacked(const storage::PackedBlock& block, std::size_t i, std::size_t prefix_bytes,
+                 Lookups::Version& out) {
+  std::string_view suffix = block.suffix(i);
+  const std::size_t key_bytes = block.prefix().size() + suffix.size();
+  const auto version = layout::ParseVersion(block.value(i));
+  if (!version || key_bytes != prefix_bytes + storage::Engine::kVersionBytes) return false;
+  suffix.remove_prefix(suffix.size() - storage::Engine::kVersionBytes);
+  out.at = clock::HybridTime(~*GetBigEndian64(suffix));
+  out.removed = version->removed;
+  out.value = version->value;
+  out.bytes = key_bytes + block.value(i).size();
+  return true;
 }
 }  // namespace
 
@@ -50,6 +67,8 @@ Lookups::Batched::Batched(Lookups& lookups, const txn::Request& request, std::ui
   }
   lookups.ahead_ = &records_;
   if (IsBlindDeletion(request.write(), newest)) return;
+  if (lookups.PeekNewest(last).block != nullptr && lookups.PeekNewest(first).block != nullptr)
+    return;
   if (!lookups.versions_.Contains(first) || !lookups.versions_.Contains(last)) {
     records_.ReadVersions(*lookups.engine_);
   }
@@ -206,15 +225,27 @@ Result<const Lookups::Version*> Lookups::Newest(std::string_view key) {
   return &removed_;
 }
 
+storage::PackedRecords Lookups::PeekNewest(std::string_view key) {
+  prefix_.clear();
+  kv::layout::AppendKeyPrefix(prefix_, key);
+  return engine_->PeekFirstVersion(prefix_);
+}
+
 Result<const Lookups::Version*> Lookups::NewestRecord(std::string_view key) {
   COT_ASSERT(engine_ != nullptr);
   const ReadAhead::Record* read = ahead_ == nullptr ? nullptr : ahead_->NewestVersion(key);
   // Finding no record costs a scan less than it would cost the cache.
   if (read != nullptr && !*read) return &absent_;
+  if (const storage::PackedRecords packed = PeekNewest(key); packed.block != nullptr) {
+    if (packed.at == packed.end) return &absent_;
+    if (!ParsePacked(*packed.block, packed.at, prefix_.size(), last_))
+      return Corrupt("ranges: version");
+    return &last_;
+  }
   if (versions_.Find(key, last_)) return &last_;
   ReadAhead::Record single;
   if (read == nullptr) {
-    COT_ASSIGN(single, engine_->FirstVersion(kv::layout::KeyPrefix(key)));
+    COT_ASSIGN(single, engine_->FirstVersion(prefix_));
     read = &single;
   }
   auto version = *read ? Parse((*read)->key, (*read)->value) : Version();

@@ -86,6 +86,8 @@ class Lookups {
  private:
   /// As its own record says.
   Result<const Version*> NewestRecord(std::string_view key);
+  /// Leaves the key's prefix in `prefix_`.
+  storage::PackedRecords PeekNewest(std::string_view key);
   void Drop(std::string_view begin, std::string_view end);
 
   /// Keeps only the gaps before the first and behind the last.
@@ -99,9 +101,10 @@ class Lookups {
   const std::size_t intents_max_;
   const storage::Engine* engine_ = nullptr;
   const ReadAhead* ahead_ = nullptr;
-  VersionCache versions_;
-  Version last_;     // that was asked for last
-  Version removed_;  // the same, of one that went with a span
+  std::string prefix_;
+  VersionCache versions_;  // of keys that are in no packed block
+  Version last_;           // that was asked for last
+  Version removed_;        // the same, of one that went with a span
   const Version absent_;
   RangeTombstones tombstones_;
   SpanIntents span_intents_;

@@ -27,7 +27,13 @@ constexpr std::size_t kSweptForOneDeleted = 16;
 
 Status Store::Load(storage::Engine& engine) {
   stored_ = &engine;
-  view_.Attach(engine, meta_);
+  if (packed_memory_ != nullptr) {
+    packed_ =
+        storage::WithPackedCache(engine, packed_memory_, kv::layout::SpaceBegin(kv::layout::kKeys),
+                                 kv::layout::SpaceEnd(kv::layout::kKeys));
+    stored_ = packed_.get();
+  }
+  view_.Attach(*stored_, meta_);
   engine_ = &view_;
   right_.reset();  // it was a copy of another engine
   ingesting_.reset();

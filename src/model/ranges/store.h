@@ -20,6 +20,7 @@
 #include "model/ranges/run_view.h"
 #include "model/ranges/write_tracker.h"
 #include "model/state_machine.h"
+#include "storage/packed_cache.h"
 #include "txn/key_list.h"
 
 namespace coterie::ranges {
@@ -67,6 +68,11 @@ class Store final : public model::StateMachine {
         first_begin_(std::move(begin)),
         first_end_(std::move(end)),
         lookups_(std::move(key_cache)) {}
+
+  /// From the next Load on, it caches its versions there. Null: it does not.
+  void CacheBlocksIn(std::shared_ptr<storage::PackedMemory> memory) {
+    packed_memory_ = std::move(memory);
+  }
 
   // StateMachine
   Status Load(storage::Engine& engine) override;
@@ -288,7 +294,9 @@ class Store final : public model::StateMachine {
   const std::string first_begin_;
   const std::string first_end_;
   std::size_t scan_page_bytes_ = SIZE_MAX;
-  storage::Engine* stored_ = nullptr;  // for writes, and for copies of the state
+  std::shared_ptr<storage::PackedMemory> packed_memory_;
+  std::unique_ptr<storage::Engine> packed_;  // what `stored_` points to, if there is that memory
+  storage::Engine* stored_ = nullptr;        // for writes, and for copies of the state
   RunView view_;
   const storage::Engine* engine_ = nullptr;  // view_, once it is attached: for all other reads
   mutable Lookups lookups_;                  // of it

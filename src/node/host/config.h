@@ -135,6 +135,7 @@ struct NodeConfig {
   std::size_t apply_records_max = 2000;  // about five milliseconds
   std::size_t memory = 512u << 20;       ///< that the process may take; memory.h shares it out
   std::size_t request_memory = 0;        ///< beside it (runtime/memory_budget.h); 0: as much
+  std::size_t packed_cache = SIZE_MAX;   ///< a limit within the cache pool; 0: off
   /// Of it, entries of the raft groups' logs, for followers that lag; 0: their share.
   std::size_t raft_log_bytes = 0;
   /// Of the leaderless keyspaces' cells: how long changed ones stay in memory alone (and in the

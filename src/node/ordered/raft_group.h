@@ -1,5 +1,6 @@
 #pragma once
 
+#include <algorithm>
 #include <memory>
 #include <string>
 #include <vector>
@@ -13,6 +14,7 @@
 #include "node/ordered/raft_replica.h"
 #include "runtime/world.h"
 #include "storage/engine_home.h"
+#include "storage/packed_cache.h"
 #include "storage/wal.h"
 
 namespace coterie::kv {
@@ -34,6 +36,9 @@ struct GroupHost {
   std::shared_ptr<MoveRate> move_rate{};  ///< shared by all reactors of the node
   std::shared_ptr<NodeClock> clock = std::make_shared<NodeClock>();  ///< likewise
   std::shared_ptr<ReadScheduler> read_scheduler = std::make_shared<ReadScheduler>(world.executor());
+  /// For range shards. Null: that cache is disabled.
+  std::shared_ptr<storage::PackedMemory> packed = storage::NewPackedMemory(
+      world.metrics(), config.packed_cache / std::max(config.reactors, 1U));
 };
 
 /// How a group begins and who leads it.

@@ -5,6 +5,7 @@
 #include "model/kv/key_cache.h"
 #include "node/host/memory.h"
 #include "node/ordered/raft_group.h"
+#include "storage/packed/memory.h"
 
 namespace coterie::node {
 namespace {
@@ -28,6 +29,11 @@ GroupCaches::GroupCaches(const GroupHost& host, bool first_reactor) {
         records.SetDirtyMax(DirtyRecordBytesMax(host));
         records.Resize(capacity);
       });
+  if (host.packed != nullptr) {
+    host.packed->Resize(SharesOfMemory(host.config.memory).first_capacity /
+                        std::max(host.config.reactors, 1U));
+    shares_.emplace_back(host.world, runtime::CacheKind::kPacked, host.packed);
+  }
   if (!first_reactor) return;
   shares_.emplace_back(
       host.world, runtime::CacheKind::kRaftLog,

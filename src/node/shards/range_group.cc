@@ -104,6 +104,7 @@ RangeGroup::RangeGroup(const GroupHost& host, ShardId shard, RangeStart among)
                return gate_.IsTurnOf(key, claim.who, claim.mode, clock_.last(), claim.queue);
              }),
       settled_(world_.executor()) {
+  store_.CacheBlocksIn(host.packed);
   store_.OnReleased([this](const std::string& key) { locks_.Release(key); });
   store_.OnConcluded([this] { locks_.ReleaseAll(); });  // a run's keys are not released one by one
   store_.SetNeighbours({.new_engine = among_.new_engine,

@@ -74,7 +74,11 @@ class SimulatedRanges {
     Shard(std::string begin, std::string end)
         : first_begin(std::move(begin)),
           first_end(std::move(end)),
-          store(8, first_begin, first_end) {}
+          store(8, first_begin, first_end) {
+      // The replicas that replay its log have no cache, and must give the same replies.
+      store.CacheBlocksIn(storage::NewPackedMemory(metrics, /*bytes_max=*/16U << 10));
+    }
+    Metrics metrics;
     const std::string first_begin, first_end;
     kv::testing::MapEngine engine;
     ranges::Store store;
