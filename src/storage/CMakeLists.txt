@@ -43,6 +43,8 @@ coterie_test(encryption_test SOURCES ../encryption/encryption_test.cc ../encrypt
 coterie_test(storage_segments_test SOURCES segments/engine_test.cc segments/property_test.cc
   DEPS coterie_storage coterie_runtime_sim)
 
+coterie_test(storage_packed_test SOURCES packed/cache_test.cc DEPS coterie_storage)
+
 coterie_test(storage_wal_mutants_test SOURCES wal_mutant_test.cc testing/wal_trace.cc
   DEPS coterie_storage_testing)
 

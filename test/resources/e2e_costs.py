@@ -16,7 +16,7 @@ cluster = DemoCluster(1, options=["--production-defaults"])
 
 def counts(node, written=Cost.written):
     samples = node.metrics()
-    return (samples.get("coterie_engine_reads_total", 0) + samples.get("coterie_engine_skipped_total", 0),
+    return (sum(samples.get(f"coterie_{name}_total", 0) for name in ("engine_reads", "engine_skipped", "packed_reads")),
             samples.get(written, 0))
 
 

@@ -36,7 +36,7 @@ def disk_mib(demo):
 def reads_of(node, load):
     def count():
         samples = node.metrics()
-        return samples.get("coterie_engine_reads_total", 0) + samples.get("coterie_engine_skipped_total", 0)
+        return sum(samples.get(f"coterie_{name}_total", 0) for name in ("engine_reads", "engine_skipped", "packed_reads"))
 
     before = count()
     load.read(node)

@@ -99,6 +99,8 @@ IngestedRows RowsOfStore(const Store& store, std::uint64_t at) {
 class IngestShard {
  public:
   IngestShard() {
+    leader.CacheBlocksIn(storage::NewPackedMemory(metrics, 1U << 20));
+    follower.CacheBlocksIn(storage::NewPackedMemory(metrics, 4096));
     EXPECT_TRUE(leader.Load(leader_engine));
     gate.Lead(HybridTime(now));
     follower.SetNeighbours(
@@ -175,6 +177,7 @@ class IngestShard {
 
   std::uint64_t now = std::uint64_t{1'000'000'000} << 16;
   std::vector<std::string> log;
+  Metrics metrics;
   FileEngine leader_engine;
   FileEngine follower_engine;
   std::shared_ptr<FileEngine> right_engine;
