@@ -84,6 +84,7 @@ struct SortedRecords {
   std::size_t bytes = 0;  ///< of keys and values, roughly
   /// False saves a flush, but the records may then survive a crash that earlier batches do not.
   bool after_earlier_batches = true;
+  std::size_t count = 0;  ///< of the records; 0: unknown
 };
 /// The same records as puts and deletions.
 Batch BatchOf(const SortedRecords& records);

@@ -47,9 +47,10 @@ struct Options {
   std::uint64_t coordinator = 0;
   /// It tells the leaders of its intents when it has committed. Needs Feature::kBatchedResolution.
   bool announces_commit = false;
-  bool key_lists = false;     ///< the cluster has Feature::kKeyLists
-  bool sql_locks = false;     ///< the cluster has Feature::kSqlLocks
-  bool span_commits = false;  ///< the cluster has Feature::kSpanCommits
+  bool key_lists = false;       ///< the cluster has Feature::kKeyLists
+  bool sql_locks = false;       ///< the cluster has Feature::kSqlLocks
+  bool span_commits = false;    ///< the cluster has Feature::kSpanCommits
+  bool flushes_blocks = false;  ///< the cluster has Feature::kIngestedRuns
   /// What is written at once: in a shard for good, and as a piece of something larger.
   struct Sizes {
     std::size_t final_keys = 1000;
@@ -60,6 +61,10 @@ struct Options {
     /// of keys: it names them all.
     std::size_t staged_keys = 250;
     std::size_t staged_bytes = 16u << 10;
+    /// A flush sends a block if at least so many keys have their first bytes in common. In SQL
+    /// those name a table or an index.
+    std::size_t block_keys = 8192;
+    std::size_t block_prefix_bytes = 6;
     std::size_t list_entries = 8;      ///< so many keys or spans are read as a list
     std::size_t exact_locks = 32'768;  ///< see LockPolicy::may_escalate
   } sizes{};
