@@ -18,8 +18,9 @@
 #include "sql/run/scan/found_row.h"
 #include "sql/run/spill/spill_file.h"
 #include "sql/run/step_cursors.h"
+#include "sql/run/write/plain_remover.h"
 #include "sql/run/write/range_delete.h"
-#include "sql/run/write/removed_entries.h"
+#include "sql/run/write/sorted_entries.h"
 #include "sql/state/session_state.h"
 #include "sql/state/work.h"
 
@@ -148,7 +149,7 @@ class ModifyCursor final : public Cursor {
   /// finds them. If it stands alone it stops relying on a retry, which would repeat all its work.
   static constexpr Knob kLargeRows{"sql.large_modify_rows", 10'000, 4};
   /// What a large statement that stands alone buffers before it streams.
-  static constexpr Knob kFirstFlushBytes{"sql.first_flush_bytes", 64U << 10, 64};
+  static constexpr Knob kFirstFlushBytes{"sql.first_flush_bytes", 32U << 10, 64};
   static constexpr std::size_t kSetEntryBytes = 80;
 
   /// How far Find has come.
@@ -179,7 +180,10 @@ class ModifyCursor final : public Cursor {
     // looked up as it is now that they are locked.
     COT_CO_TRY(co_await AddValues());
     if (count_ > 0) COT_CO_TRY(x_.work.BeginStatement());
-    if (SortsEntries(more)) entries_ = std::make_unique<RemovedEntries>(x_);
+    if (SortsEntries(more)) {
+      entries_ = std::make_unique<SortedEntries>(x_);
+      changer_.root().writer.DeferEntriesTo(entries_.get());
+    }
     streams_soon_ = more && x_.work.stands_alone() && !x_.work.streams();
     if (streams_soon_) x_.work.LimitBuffer(kFirstFlushBytes.value());
     while (!spilled_.empty()) {
@@ -190,7 +194,8 @@ class ModifyCursor final : public Cursor {
     if (more) COT_CO_TRY(co_await ChangeRest());
     found_ = {};
     memory_.GiveAll();
-    if (entries_ != nullptr) COT_CO_TRY(co_await entries_->Write());
+    remover_.reset();
+    if (entries_ != nullptr) COT_CO_TRY(co_await WriteEntries());
     entries_.reset();
     co_return SqlStatus();
   }
@@ -217,12 +222,52 @@ class ModifyCursor final : public Cursor {
     co_return SqlStatus();
   }
 
-  /// A large DELETE removes index entries last and in order, if nothing reads them meanwhile.
+  /// A large statement writes index entries last and in order, if nothing reads them meanwhile.
   bool SortsEntries(bool more) const {
     static constexpr Knob kRowsMin("sql.sorted_delete_rows", 4096);
-    return plan_.remove && (more || count_ >= kRowsMin.value()) && !plan_.rules->entries.empty() &&
-           plan_.rules->views.empty() && plan_.returning.empty() && !ObservesRows(plan_) &&
-           !ReadsMore();
+    const TableRules& rules = *plan_.rules;
+    const auto reads = [](const TableRules::Check& check) {
+      return std::ranges::any_of(check.holds, ReachesOut);
+    };
+    return (more || count_ >= kRowsMin.value()) && !rules.entries.empty() && rules.views.empty() &&
+           plan_.returning.empty() && !ObservesRows(plan_) && !ReadsMore() &&
+           (plan_.remove || (changes_rows_alone_ && std::ranges::none_of(rules.checks, reads)));
+  }
+
+  Task<SqlStatus> WriteEntries() {
+    changer_.root().writer.DeferEntriesTo(nullptr);
+    // The last rows would otherwise share a flush with too few entries for a block.
+    if (x_.work.streams()) {
+      x_.work.LimitBuffer(kFirstFlushBytes.value());
+      const SqlStatus flushed = co_await x_.work.Flush();
+      x_.work.LimitBuffer(WorkMemory(x_.session));
+      if (!flushed) co_return flushed;
+    }
+    co_return co_await entries_->Write();
+  }
+
+  /// Gives the transaction its whole buffer again after its first flush.
+  void NoteStreaming() {
+    if (!streams_soon_ || !x_.work.streams()) return;
+    streams_soon_ = false;
+    x_.work.LimitBuffer(WorkMemory(x_.session));
+  }
+
+  /// Removes rows up to the first that needs more than the PlainRemover. Returns their number.
+  Task<SqlResult<std::size_t>> RemovePlainRows(const Batch* rows) {
+    std::size_t done = 0;
+    for (; done < rows->size() && !MayBeOvertaken(); ++done, ++changing_) {
+      const bool is_unlocked = WasFoundUnlocked(changing_);
+      if (is_unlocked && !locks_pages_) break;
+      COT_CO_ASSIGN(const bool removed, remover_->TryRemove((*rows)[done], is_unlocked));
+      if (!removed) break;
+      if (entries_ != nullptr && entries_->is_unsettled()) COT_CO_TRY(co_await entries_->Settle());
+      if (x_.work.IsFull()) COT_CO_TRY(co_await x_.work.Flush());
+      NoteStreaming();
+      if (x_.Count(2)) COT_CO_TRY(co_await x_.Rest());
+    }
+    remover_->CountRows();
+    co_return done;
   }
 
   bool IsLarge() const {
@@ -337,13 +382,18 @@ class ModifyCursor final : public Cursor {
   }
 
   Task<SqlStatus> ChangeAll(Batch* rows) {
+    if (remover_ == nullptr && changes_rows_alone_ &&
+        (entries_ != nullptr || plan_.rules->entries.empty()) && PlainRemover::Suits(plan_, x_)) {
+      remover_ = std::make_unique<PlainRemover>(plan_, x_, entries_.get());
+    }
+    std::size_t removed = 0;
+    if (remover_ != nullptr) {
+      COT_CO_ASSIGN(removed, co_await RemovePlainRows(rows));
+    }
     LateLocks locks;
-    for (std::size_t i = 0, looked_upto = 0, expected_upto = 0; i < rows->size(); ++i) {
+    for (std::size_t i = removed, looked_upto = 0, expected_upto = removed; i < rows->size(); ++i) {
       if (x_.Count(4)) COT_CO_TRY(co_await x_.Rest());
-      if (streams_soon_ && x_.work.streams()) {
-        streams_soon_ = false;
-        x_.work.LimitBuffer(WorkMemory(x_.session));
-      }
+      NoteStreaming();
       Row& row = (*rows)[i];
       if (i >= looked_upto && IsLate(changing_, row)) {
         looked_upto = std::min(rows->size(), i + std::min(kBatchRows.value(), RowsAtOnce(x_)));
@@ -401,9 +451,12 @@ class ModifyCursor final : public Cursor {
     return changer_.IsUnchanged(WholeKeyOf(plan_, row), plan_.remove ? "deleted" : "updated");
   }
 
+  bool WasFoundUnlocked(std::size_t number) const {
+    return Rechecks() && (number < first_locked_ || number >= locked_);
+  }
   /// Whether the row with this number was found without a lock, and may have changed since.
   bool IsLate(std::size_t number, const Row& row) {
-    return Rechecks() && (number < first_locked_ || number >= locked_) && !UsesPageLock(row);
+    return WasFoundUnlocked(number) && !UsesPageLock(row);
   }
 
   /// Locks the late ones of the next rows if that is possible. Otherwise it reads them again, and
@@ -468,7 +521,7 @@ class ModifyCursor final : public Cursor {
       found = FoundRowOf(plan_, *wide);
     }
     if (plan_.remove) {
-      COT_CO_TRY(co_await changer_.Remove(std::move(found), entries_.get()));
+      COT_CO_TRY(co_await changer_.Remove(std::move(found)));
     } else {
       Row after = found.row;
       for (std::size_t i = 0; i < values->size(); ++i) {
@@ -508,7 +561,8 @@ class ModifyCursor final : public Cursor {
   std::size_t first_locked_ = 0;  // the rows from this number on were locked when they were found,
   std::size_t locked_ = 0;        // up to this one
   std::size_t changing_ = 0;      // the number of the row that is changed next
-  std::unique_ptr<RemovedEntries> entries_;  // null unless SortsEntries
+  std::unique_ptr<SortedEntries> entries_;  // null unless SortsEntries
+  std::unique_ptr<PlainRemover> remover_;   // null until it suits
   std::vector<ExprPtr> sources_;
   Returned returned_;
   bool changes_rows_alone_ = false;

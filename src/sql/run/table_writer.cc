@@ -20,7 +20,7 @@
 #include "sql/run/spill/spill_file.h"
 #include "sql/run/write/entry_encoding.h"
 #include "sql/run/write/inverted_writer.h"
-#include "sql/run/write/removed_entries.h"
+#include "sql/run/write/sorted_entries.h"
 #include "sql/run/write/triggers.h"
 #include "sql/state/rights.h"
 #include "sql/state/session_state.h"
@@ -376,17 +376,36 @@ Task<SqlStatus> TableWriter::IndexAgain(const Batch* rows) {
   co_return SqlStatus();
 }
 
+// Such an entry ends with its row's key, so no other row of the statement changes it.
+void TableWriter::DeferChangedEntries(Record& old, Record& now) {
+  const auto is_plain = [](const Entry& entry) {
+    return !entry.index->unique() && !entry.index->deferrable() && !IsExclusion(*entry.index);
+  };
+  for (const Entry& was : old.entries) {
+    if (is_plain(was) && std::ranges::find(now.entries, was.key, &Entry::key) == now.entries.end())
+      later_->Remove(was.key);
+  }
+  for (const Entry& is : now.entries) {
+    const auto was = std::ranges::find(old.entries, is.key, &Entry::key);
+    if (is_plain(is) && (was == old.entries.end() || was->value != is.value))
+      later_->Put(is.key, is.value);
+  }
+  std::erase_if(old.entries, is_plain);
+  std::erase_if(now.entries, is_plain);
+}
+
 Task<SqlStatus> TableWriter::Update(std::string key, Row before, Row* after) {
   COT_CO_TRY(co_await Check(after));
   std::string old_key = table_.prefix + key;
   std::string new_key = table_.primary() != nullptr ? KeyOf(*after) : old_key;
   const bool moves = new_key != old_key;
-  COT_CO_ASSIGN(const Record old, co_await RecordOf(&before, std::move(old_key), Version::kStored,
-                                                    moves ? nullptr : after));
+  COT_CO_ASSIGN(Record old, co_await RecordOf(&before, std::move(old_key), Version::kStored,
+                                              moves ? nullptr : after));
   COT_CO_ASSIGN(Record now, co_await RecordOf(after, std::move(new_key), Version::kNew,
                                               moves ? nullptr : &before));
   if (has_stale_keys_) COT_CO_TRY(co_await FreeStaleKeys({&now, 1}, &old));
 
+  if (later_ != nullptr && !moves) DeferChangedEntries(old, now);
   const bool keeps_keys =
       !moves && std::ranges::equal(old.entries, now.entries, {}, &Entry::key, &Entry::key);
   if (!keeps_keys) COT_CO_TRY(co_await TakeChanged(&old, &now, after));
@@ -429,6 +448,7 @@ Task<SqlStatus> TableWriter::Update(std::string key, Row before, Row* after) {
     COT_CO_TRY(co_await views_->Take(std::move(came)));
   }
   last_key_ = std::move(now.key);
+  if (later_ != nullptr && later_->is_unsettled()) COT_CO_TRY(co_await later_->Settle());
   if (notes_lost_keys_) NoteLostKeys(before, after);
   COT_CO_TRY(CheckPendingKeys(lost_keys_.size()));
   if (has_many_needs()) COT_CO_TRY(co_await SpillNeeds());
@@ -436,8 +456,7 @@ Task<SqlStatus> TableWriter::Update(std::string key, Row before, Row* after) {
   co_return SqlStatus();
 }
 
-Task<SqlStatus> TableWriter::Remove(std::string key, Row row, RemovedEntries* later,
-                                    txn::Departure::Kind why) {
+Task<SqlStatus> TableWriter::Remove(std::string key, Row row, txn::Departure::Kind why) {
   COT_CO_ASSIGN(const Record old, co_await RecordOf(&row, table_.prefix + key, Version::kStored));
   if (locks_unique_keys()) {
     std::vector<Claim> claims;
@@ -453,16 +472,16 @@ Task<SqlStatus> TableWriter::Remove(std::string key, Row row, RemovedEntries* la
   COT_CO_TRY(x_.work.RemoveRow(old.key, why));
   COT_CO_TRY(co_await Unhold(old.key));
   for (const Entry& entry : old.entries) {
-    if (later == nullptr || (entry.unique && locks_unique_keys())) {
+    if (later_ == nullptr || (entry.unique && locks_unique_keys())) {
       COT_CO_TRY(x_.work.Remove(entry.key));
     } else {
-      later->Add(entry.key);
+      later_->Remove(entry.key);
     }
   }
   const IndexedRow was = IndexedRowOf(row, old);
   if (has_inverted_)
-    COT_CO_TRY(co_await WriteInvertedEntries(&x_, &rules_, was, {}, nullptr, later));
-  if (later != nullptr && later->is_unsettled()) COT_CO_TRY(co_await later->Settle());
+    COT_CO_TRY(co_await WriteInvertedEntries(&x_, &rules_, was, {}, nullptr, later_));
+  if (later_ != nullptr && later_->is_unsettled()) COT_CO_TRY(co_await later_->Settle());
   if (views_ != nullptr) {
     RowChange went{.key = std::move(key), .before = row};
     COT_CO_TRY(co_await views_->Take(std::move(went)));

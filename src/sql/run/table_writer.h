@@ -17,7 +17,7 @@ namespace coterie::sql {
 class ViewMaintainer;
 struct IndexedRow;
 class RowStore;
-class RemovedEntries;
+class SortedEntries;
 class Sorter;
 class TableLoader;
 
@@ -51,9 +51,11 @@ class TableWriter {
   runtime::Task<SqlStatus> IndexAgain(const Batch* rows);
   /// `key`: of the row, behind the table's prefix.
   runtime::Task<SqlStatus> Update(std::string key, Row before, Row* after);
-  /// Index entries that it does not lock go to `later`, if that is given.
-  runtime::Task<SqlStatus> Remove(std::string key, Row row, RemovedEntries* later = nullptr,
+  runtime::Task<SqlStatus> Remove(std::string key, Row row,
                                   txn::Departure::Kind why = txn::Departure::DELETED);
+  /// Until it is reset, Update and Remove leave the index entries that need no lock or check to
+  /// `later`. Requires: no row is changed twice meanwhile.
+  void DeferEntriesTo(SortedEntries* later) { later_ = later; }
   /// Whichever of the three it takes, in a table without a primary key.
   runtime::Task<SqlStatus> Replace(std::string key, std::optional<Row> before,
                                    std::optional<Row> after);
@@ -143,6 +145,8 @@ class TableWriter {
   /// Nullopt removes the key.
   SqlStatus Write(std::string key, std::optional<std::string> value);
   SqlStatus Put(const Row& row, const Record& record);
+  /// Moves the plain entries of a row that keeps its key from both records to `later_`.
+  void DeferChangedEntries(Record& old, Record& now);
   /// The same for a row that MayBeLarge.
   runtime::Task<SqlStatus> PutLarge(const Row* row, const Record* record);
   /// Those of rows that were just put.
@@ -247,6 +251,7 @@ class TableWriter {
   bool notes_lost_keys_ = true;
   bool remembers_ = false;  // Look adds to prefetched_
   std::set<std::string>* missing_parents_ = nullptr;
+  SortedEntries* later_ = nullptr;
   std::string last_key_;
   std::map<std::string, std::optional<std::string>> prefetched_;  // see LockArbiterKeys
   std::vector<std::string> reserved_;  // keys without a value that ON CONFLICT has locked

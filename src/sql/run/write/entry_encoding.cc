@@ -24,7 +24,7 @@ EntryEncoder::EntryEncoder(const Table& table, const TableRules::Entry& rule)
   }
 }
 
-void EntryEncoder::Encode(const Row& row, std::string_view row_key, Row& values) {
+void EntryEncoder::EncodeKey(std::string_view row_key, const Row& values) {
   const catalog::Index& index = *rule_.index;
   key.resize(prefix_bytes_);
   for (std::size_t i = 0; i < values.size(); ++i) {
@@ -36,7 +36,11 @@ void EntryEncoder::Encode(const Row& row, std::string_view row_key, Row& values)
                           COT_SQL_MUTANT(kNullsAreEqual);
   comparable_bytes = comparable ? key.size() : 0;
   if (!index.unique() || !comparable) key += row_key;
-  for (const std::uint32_t column : index.include()) values.push_back(row[column - 1]);
+}
+
+void EntryEncoder::Encode(const Row& row, std::string_view row_key, Row& values) {
+  EncodeKey(row_key, values);
+  for (const std::uint32_t column : rule_.index->include()) values.push_back(row[column - 1]);
   value.clear();
   AppendEntryHead(row_key, value);
   AppendValues(types_, values, value);

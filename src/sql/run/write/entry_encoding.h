@@ -21,6 +21,8 @@ class EntryEncoder {
   /// `values`: of the index's parts; the included columns are appended to them. `row_key`: behind
   /// the table's prefix.
   void Encode(const Row& row, std::string_view row_key, Row& values);
+  /// Only `key` and `comparable_bytes`.
+  void EncodeKey(std::string_view row_key, const Row& values);
 
   std::string key;
   std::string value;

@@ -7,7 +7,7 @@
 #include "sql/catalog/layout.h"
 #include "sql/mutants.h"
 #include "sql/run/spill/sorter.h"
-#include "sql/run/write/removed_entries.h"
+#include "sql/run/write/sorted_entries.h"
 #include "sql/state/offloader.h"
 #include "sql/state/session_state.h"
 #include "sql/state/work.h"
@@ -36,7 +36,7 @@ SqlResult<SortedKeys> ExtractSortedKeys(const KeyScheme& scheme, Oid type, const
 class InvertedChange {
  public:
   InvertedChange(Execution& x, const Table& table, const TableRules::Entry& rule, IndexedRow before,
-                 IndexedRow after, Sorter* added, RemovedEntries* removed)
+                 IndexedRow after, Sorter* added, SortedEntries* removed)
       : x_(x),
         table_(table),
         rule_(rule),
@@ -159,7 +159,7 @@ class InvertedChange {
                                : x_.work.Put(std::move(key), value.text());
     }
     if (removed_ == nullptr) return x_.work.Remove(std::move(key));
-    removed_->Add(key);
+    removed_->Remove(key);
     return {};
   }
 
@@ -181,7 +181,7 @@ class InvertedChange {
   IndexedRow before_;
   IndexedRow after_;
   Sorter* const added_;
-  RemovedEntries* const removed_;
+  SortedEntries* const removed_;
 };
 
 }  // namespace
@@ -197,7 +197,7 @@ Task<SqlResult<SortedKeys>> KeysOfValue(Execution* execution, const KeyScheme* s
 
 Task<SqlStatus> WriteInvertedEntries(Execution* execution, const TableRules* rules,
                                      IndexedRow before, IndexedRow after, Sorter* added,
-                                     RemovedEntries* removed) {
+                                     SortedEntries* removed) {
   for (const TableRules::Entry& rule : rules->entries) {
     if (!IsInverted(*rule.index) && !rule.index->records_values()) continue;
     InvertedChange change(*execution, *rules->table, rule, before, after, added, removed);

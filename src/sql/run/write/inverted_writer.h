@@ -11,7 +11,7 @@
 
 namespace coterie::sql {
 
-class RemovedEntries;
+class SortedEntries;
 class Sorter;
 
 /// The keys of a value, sorted, distinct and shortened as an index stores them. A NULL has none,
@@ -35,6 +35,6 @@ struct IndexedRow {
 runtime::Task<SqlStatus> WriteInvertedEntries(Execution* execution, const TableRules* rules,
                                               IndexedRow before, IndexedRow after,
                                               Sorter* added = nullptr,
-                                              RemovedEntries* removed = nullptr);
+                                              SortedEntries* removed = nullptr);
 
 }  // namespace coterie::sql

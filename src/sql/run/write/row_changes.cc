@@ -55,10 +55,10 @@ Task<SqlStatus> RowChanger::Update(Found found, Row* after, bool may_move) {
   return root_.writer.Update(std::move(found.key), std::move(found.row), after);
 }
 
-Task<SqlStatus> RowChanger::Remove(Found found, RemovedEntries* later) {
+Task<SqlStatus> RowChanger::Remove(Found found) {
   if (observed_) return RemoveObserved(std::move(found));
   changed_table_ = found.table;
-  return root_.writer.Remove(std::move(found.key), std::move(found.row), later);
+  return root_.writer.Remove(std::move(found.key), std::move(found.row));
 }
 
 Task<SqlResult<RowChanger::Member*>> RowChanger::Admit(Row* row) {
@@ -238,8 +238,8 @@ Task<SqlStatus> RowChanger::Move(Member* member, Found found, Row before, Row* a
   if (!leaves) co_return SqlStatus();
   // Foreign keys take it for an update, and so wait until the new row is known.
   member->writer.set_notes_lost_keys(false);
-  COT_CO_TRY(co_await member->writer.Remove(std::move(found.key), before, nullptr,
-                                            txn::Departure::LEFT_PARTITION));
+  COT_CO_TRY(
+      co_await member->writer.Remove(std::move(found.key), before, txn::Departure::LEFT_PARTITION));
   member->writer.set_notes_lost_keys(!member->queues_rows);
   if (member->queues_rows) {
     COT_CO_TRY(co_await Queue(member, TriggerEvent::kDelete, &before, nullptr,
