@@ -65,6 +65,7 @@ constexpr std::uint64_t kMergedBytesPerSeek = 32;
 constexpr std::size_t kLargeValueBytes = 4u << 10;
 /// A smaller file costs more in syncs than its records do in the memtable.
 constexpr Knob kIngestedFileBytesMin("storage.ingested_file_bytes", 512U << 10, 8192);
+constexpr std::size_t kIngestedFileRecordsMin = 8192;
 
 rocksdb::Slice SliceOf(std::string_view bytes) { return {bytes.data(), bytes.size()}; }
 
@@ -337,7 +338,8 @@ class RocksEngine final : public Engine {
   }
 
   std::unique_ptr<Ingestion> Ingest(SortedRecords records) override {
-    if (records.bytes < kIngestedFileBytesMin.value()) return Engine::Ingest(std::move(records));
+    if (records.bytes < kIngestedFileBytesMin.value() && records.count < kIngestedFileRecordsMin)
+      return Engine::Ingest(std::move(records));
     return ingester_.Start(std::move(records));
   }
 

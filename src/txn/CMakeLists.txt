@@ -1,4 +1,4 @@
-set(txn_sources committing.cc confirming.cc departures.cc ingesting.cc lock_waits.cc locking.cc own_versions.cc page_locking.cc parts.cc reading.cc routes.cc sorted_block.cc span_deletion.cc spans.cc streaming.cc transaction.cc two_steps.cc unblocking.cc undoing.cc writes.cc)
+set(txn_sources block_flush.cc committing.cc confirming.cc departures.cc ingesting.cc lock_waits.cc locking.cc mutation_block.cc own_versions.cc page_locking.cc parts.cc reading.cc routes.cc sorted_block.cc span_deletion.cc spans.cc streaming.cc transaction.cc two_steps.cc unblocking.cc undoing.cc writes.cc)
 coterie_library(coterie_txn SOURCES ${txn_sources} key_list.cc list_reading.cc DEPS coterie_base coterie_clock coterie_placement coterie_proto_coterie fmt::fmt)
 
 # Transactions with participants outside of the cluster: one of three protocols each.

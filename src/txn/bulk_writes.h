@@ -1,15 +1,21 @@
 #pragma once
 
-// What a coordinator keeps of its span deletions and page locks (README.md, "Deleting spans" and
-// "Locking a page").
+// What a coordinator keeps of its span deletions, page locks and flushed blocks (README.md,
+// "Deleting spans", "Locking a page" and "Flushing blocks").
 
+#include <cstddef>
 #include <cstdint>
+#include <memory>
 #include <string>
 #include <vector>
 
 #include "coterie/txn.pb.h"
+#include "txn/options.h"
 
 namespace coterie::txn {
+
+/// The Unlock.Kept.mode of a key that is released.
+inline constexpr auto kNotLockedMode = static_cast<std::uint32_t>(LockMode::kExclusive) + 1;
 
 struct SpanDeletions {
   /// All that were tried, by ascending number. Those that failed or were rolled back are undone.
@@ -32,6 +38,14 @@ struct LockedPages {
   // The key that is about to be written under such a lock, and the time of its page.
   std::string key{};
   std::uint64_t key_at = 0;
+};
+
+struct FlushedBlocks {
+  /// A block whose keys still need small requests (block_flush.cc).
+  struct FollowUp;
+  std::vector<std::shared_ptr<FollowUp>> follow_ups{};
+  std::size_t unpacked_keys = 0;  ///< so many of the flush's next keys fit in no block
+  bool has_locks = false;         ///< some block of the flush has locked keys
 };
 
 }  // namespace coterie::txn

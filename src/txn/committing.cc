@@ -64,20 +64,22 @@ Mutation Transaction::MutationOf(const Writes::Map::value_type& write) const {
   mutation.set_value(write.second.bytes);
   if (!write.second.departures.empty()) mutation.set_departures(write.second.departures);
   mutation.set_if_absent(write.second.if_absent);
-  if (options_.coordinator == 0 || COT_TXN_MUTANT(kTrustLocks)) return mutation;
-  const bool of_statement =
-      options_.isolation == Isolation::kReadCommitted && write.second.since != 0;
+  const Condition condition = ConditionOf(write);
+  mutation.set_since(condition.since);
+  mutation.set_held(condition.held);
+  return mutation;
+}
+
+Transaction::Condition Transaction::ConditionOf(const Writes::Map::value_type& write) const {
+  if (options_.coordinator == 0 || COT_TXN_MUTANT(kTrustLocks)) return {};
+  // The key was locked after it was written, or not at all.
+  if (options_.isolation == Isolation::kReadCommitted && write.second.since != 0)
+    return {.since = write.second.since};
   const auto known = locked_.find(write.first);
   // A lock on the key's existence may be on a version that the snapshot does not show.
-  if (known != locked_.end() && !of_statement && (!KeepsSnapshot() || Keeps(write.first))) {
-    mutation.set_since(known->second.since);
-    mutation.set_held(known->second.held);
-  } else if (of_statement) {  // it was locked later, or not at all
-    mutation.set_since(write.second.since);
-  } else if (options_.isolation == Isolation::kSnapshot) {
-    mutation.set_since(at_);
-  }
-  return mutation;
+  if (known != locked_.end() && (!KeepsSnapshot() || Keeps(write.first)))
+    return {.since = known->second.since, .held = known->second.held};
+  return {.since = options_.isolation == Isolation::kSnapshot ? at_ : 0};
 }
 
 void Transaction::AddMutation(const Writes::Map::value_type& one, Write& write) const {

@@ -83,6 +83,12 @@ enum class Mutant {
   kIngestIntoPast,     ///< ingested versions get a time that may have been read
   kSplitMissesIngest,  ///< the right side does not follow an ingested block
 
+  kBlockOverIntents,      ///< a flushed block replaces or doubles the intents on its keys
+  kBlockUnchecked,        ///< the versions under a flushed block are never compared
+  kTrustsUncheckedBlock,  ///< nor are they when that block is sent again key by key
+  kConvertedTwice,        ///< a version is shown both in its converted file and in its run
+  kConvertsBeforeCommit,  ///< a converted file may survive a crash that its commit does not
+
   kSpanIntentAdmitsWriters,  ///< others write the keys that a span intent deletes
   kSpanIntentInvisible,      ///< readers pass a span intent without pushing it
   kSpanUnclaimed,            ///< a span is deleted although its keys have changed since the read

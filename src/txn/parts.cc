@@ -7,6 +7,7 @@
 #include "txn/fixed_time.h"
 #include "txn/mutants.h"
 #include "txn/range_removal.h"
+#include "txn/sorted_block.h"
 
 namespace coterie::txn {
 
@@ -15,6 +16,7 @@ namespace {
 const Span* SpanOf(const Request& request) {
   if (request.has_read()) return &request.read().span();
   if (request.has_ingest()) return &request.ingest().span();
+  if (request.write().has_block_span()) return &request.write().block_span();
   if (request.has_delete_span()) return &request.delete_span().span();
   return request.has_refresh() ? &request.refresh().span() : nullptr;
 }
@@ -50,6 +52,29 @@ Part FirstPartOfSpan(const Request& request, const Span& whole, const Routes& ro
   // What one leader has seen says nothing about another's clock.
   if (request.read().seen() > kNoUncertainty) first.request.mutable_read()->set_seen(0);
   return first;
+}
+
+/// In key order, so that the intent on a block's last key proves that all of it is stored.
+std::vector<Part> PartsOfBlock(const Request& request, const Routes& routes) {
+  Request head = request;
+  head.mutable_write()->clear_block();
+  std::vector<Part> parts;
+  BlockReader reader(request.write().block());
+  for (bool more = reader.Next(); more;) {
+    parts.push_back({routes.ShardOf(reader.key()), head});
+    Write& write = *parts.back().request.mutable_write();
+    write.mutable_block_span()->set_begin(std::string(reader.key()));
+    std::string& last = *write.mutable_block_span()->mutable_end();
+    const std::string end = routes.EndOf(reader.key());
+    BlockBuilder block;
+    for (; more && (end.empty() || reader.key() < end); more = reader.Next()) {
+      block.Add(reader.key(), reader.value());
+      last = reader.key();
+    }
+    last.push_back('\0');
+    write.set_block(block.Take());
+  }
+  return parts;
 }
 
 }  // namespace
@@ -100,6 +125,7 @@ std::vector<Part> Divide(const Request& request, const Routes& routes) {
     }
     return {std::move(only)};
   }
+  if (request.write().has_block_span()) return PartsOfBlock(request, routes);
   if (const Span* whole = SpanOf(request)) return {FirstPartOfSpan(request, *whole, routes)};
   Request without = request;
   if (request.has_write()) {
@@ -160,7 +186,7 @@ void GoOnAfter(const Request& part, const Request& whole, Reply& reply) {
   const int committed = part.commit().keys_size();
   if (committed < whole.commit().keys_size()) reply.set_next(whole.commit().keys(committed));
   const Span* const read = SpanOf(part);
-  if (read == nullptr) return;
+  if (read == nullptr || part.has_write()) return;
   const bool done = reply.result() == Reply::DONE && reply.next().empty();
   const bool reverse = whole.read().reverse();
   const std::string& reached = reverse ? read->begin() : read->end();
@@ -171,6 +197,7 @@ void GoOnAfter(const Request& part, const Request& whole, Reply& reply) {
 
 Reply Combine(const Request& whole, Reply earlier, Reply reply) {
   reply.set_at(std::max(earlier.at(), reply.at()));
+  if (earlier.unchecked()) reply.set_unchecked(true);
   if (whole.has_lock()) {
     while (reply.keys_size() < reply.items_size()) reply.add_keys();  // older leaders name no grant
     earlier.mutable_keys()->MergeFrom(reply.keys());

@@ -2,6 +2,7 @@
 // in (README.md, "Large transactions").
 
 #include <algorithm>
+#include <iterator>
 #include <utility>
 
 #include "base/assert.h"
@@ -16,7 +17,6 @@ namespace {
 constexpr Knob kFlushedSpansMax("txn.flushed_spans", 256, 4);
 // From here on, the rounds that streaming adds cost less than resolving each key through the log.
 constexpr Knob kStreamedCommitKeys("txn.streamed_commit_keys", 10'000, 256);
-constexpr auto kNotLocked = static_cast<std::uint32_t>(LockMode::kExclusive) + 1;
 }  // namespace
 
 // -- flushing ----------------------------------------------------------------------------
@@ -57,10 +57,12 @@ void Transaction::BeginFlush(Span span, Stage next) {
   writes_.BeginDrop(span);
   flushing_ = std::move(span);
   ++flushes_;
+  blocks_ = {};
   FlushSome();
 }
 
 void Transaction::FlushSome() {
+  FollowUpBlocks();
   const Writes::Map& all = writes_.all();
   auto at = all.lower_bound(flushing_.begin());
   const auto is_before = [&](std::string_view end) {
@@ -75,32 +77,48 @@ void Transaction::FlushSome() {
     write.set_may_move(true);
     write.set_sequence(flushes_);
     if (numbered_) SetPins(writes_.pins(), write);
-    const auto first = at;
-    for (std::size_t keys = 0, bytes = 0;
-         is_before(end) && keys < options_.sizes.piece_keys && bytes < options_.sizes.piece_bytes;
-         ++at, ++keys) {
-      const Writes::Value& value = at->second;
-      AddMutation(*at, write);
-      Mutation& mutation = *write.mutable_mutations()->rbegin();
-      if (numbered_) SetVersions(value, write, mutation);
-      bytes += mutation.older().empty() ? at->first.size() + value.size() : mutation.ByteSizeLong();
-      oldest_flushed_ =
-          std::min(oldest_flushed_, (value.older.empty() ? value : value.older.front()).number);
-      newest_flushed_ = std::max(newest_flushed_, mutation.number());
-      locked_.erase(at->first);
-      ++flushed_keys_;
-    }
-    Span& span = flushed_.emplace_back();
-    span.set_begin(first->first);
-    span.set_end(write.mutations().rbegin()->key() + '\0');
-    if (numbered_) NoteUndoable(write);
-    at = writes_.Drop(first, at);
+    const auto block_end = FillBlock(at, end, write);
+    const bool is_block = block_end != at;
+    at = DropFlushed(at, is_block ? block_end : FillPiece(at, end, write));
     Need(std::move(job));
+    if (is_block) break;  // enough for one turn of the reactor
   }
   if (flushed_.size() > kFlushedSpansMax.value()) Coalesce(flushed_, kFlushedSpansMax.value() / 2);
   if (needed_ > 0) return;
   if (next_ == Stage::kSealing) return Seal();
   stage_ = Stage::kOpen;
+}
+
+Transaction::WriteIterator Transaction::FillPiece(WriteIterator first, std::string_view end,
+                                                  Write& write) {
+  std::size_t keys = 0;
+  for (std::size_t bytes = 0;
+       first != writes_.all().end() && (end.empty() || first->first < end) &&
+       keys < options_.sizes.piece_keys && bytes < options_.sizes.piece_bytes;
+       ++first, ++keys) {
+    const auto& [key, value] = *first;
+    AddMutation(*first, write);
+    Mutation& mutation = *write.mutable_mutations()->rbegin();
+    if (numbered_) SetVersions(value, write, mutation);
+    bytes += mutation.older().empty() ? key.size() + value.size() : mutation.ByteSizeLong();
+  }
+  blocks_.unpacked_keys -= std::min(blocks_.unpacked_keys, keys);
+  return first;
+}
+
+Transaction::WriteIterator Transaction::DropFlushed(WriteIterator first, WriteIterator last) {
+  for (auto at = first; at != last; ++at, ++flushed_keys_) {
+    const Writes::Value& value = at->second;
+    oldest_flushed_ =
+        std::min(oldest_flushed_, (value.older.empty() ? value : value.older.front()).number);
+    if (numbered_) newest_flushed_ = std::max(newest_flushed_, value.number);
+    if (!locked_.empty()) locked_.erase(at->first);
+  }
+  Span& span = flushed_.emplace_back();
+  span.set_begin(first->first);
+  span.set_end(std::prev(last)->first + '\0');
+  if (numbered_) NoteUndoable(first, last);
+  return writes_.Drop(first, last);
 }
 
 /// The intents keep others out from now on, so the locks on their keys are given back.
@@ -117,7 +135,7 @@ void Transaction::OnFlushed(const Job& job, const Reply& reply) {
   for (const Item& item : locked) {
     Unlock::Kept& kept = *unlock.add_kept();
     kept.set_key(item.key());
-    kept.set_mode(kNotLocked);
+    kept.set_mode(kNotLockedMode);
   }
   Send(std::move(next));
 }
@@ -148,6 +166,7 @@ void Transaction::OnAdvanced() {
 // -- ending ------------------------------------------------------------------------------
 
 void Transaction::EndStream() {
+  blocks_ = {};
   (void)DropSome();
   if (fate_ == Fate::kCommitted) {
     unsettled_ = true;

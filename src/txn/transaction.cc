@@ -126,6 +126,8 @@ void Transaction::Step(std::uint64_t call, const Reply& reply) {
   if (reply.result() == Reply::BLOCKED) return Unblock(std::move(job), reply);
   job.blocker.reset();
   job.shown.reset();
+  if (job.request.write().has_block_span() || job.request.check().flushed())
+    return OnBlockReply(std::move(job), reply);
   if (job.prepared) return OnAnchor(std::move(job), reply);
   if (stage_ == Stage::kDeletingSpans && (ask == Request::kDeleteSpan || ask == Request::kRefresh))
     return OnSpanDeletionReply(std::move(job), reply);

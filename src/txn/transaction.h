@@ -162,6 +162,7 @@ class Transaction {
   /// A shard has stored some of them at `at`.
   void OnIngested(std::uint64_t at) { commit_at_ = std::max(commit_at_, at); }
   bool streams() const { return owner_.streams(); }
+  bool flushes_blocks() const { return options_.flushes_blocks; }
   std::size_t flushed_keys() const { return flushed_keys_; }
   std::size_t locked_keys() const { return locked_.size(); }
   /// Of the spans that it has read, about.
@@ -188,6 +189,10 @@ class Transaction {
   /// Whether a key of the last page (ScanPart::lock) is locked, and is as it was read. If so, it
   /// must be the next one that is used or written.
   bool UsePageLock(std::string_view key);
+  /// The pages that it has locked since its last flush, about.
+  std::uint64_t unflushed_pages() const {
+    return pages_.flushes == flushes_ ? pages_.asked - pages_.unlock_before : 0;
+  }
 
   // Commit in two steps: see two_steps.h.
 
@@ -472,6 +477,12 @@ class Transaction {
   void PlaceAll();
   void PlaceSome();
   void OnWritten(Job job, const Reply& reply);
+  /// As Mutation has them.
+  struct Condition {
+    std::uint64_t since = 0;
+    bool held = false;
+  };
+  Condition ConditionOf(const Writes::Map::value_type& write) const;
   Mutation MutationOf(const Writes::Map::value_type& write) const;
   /// Adds the mutation, and the lock on its key for the leader to check.
   void AddMutation(const Writes::Map::value_type& one, Write& write) const;
@@ -491,6 +502,11 @@ class Transaction {
   bool StreamsAtCommit() const;
   void BeginFlush(Span span, Stage next);
   void FlushSome();
+  using WriteIterator = Writes::Map::const_iterator;
+  /// Adds the mutations of one piece, from `first` on and before the key `end`. Returns its end.
+  WriteIterator FillPiece(WriteIterator first, std::string_view end, Write& write);
+  /// Forgets those writes and their locks, and notes where their intents will be.
+  WriteIterator DropFlushed(WriteIterator first, WriteIterator last);
   void OnFlushed(const Job& job, const Reply& reply);
   void Seal();
   void OnSealed(const Reply& reply);
@@ -499,6 +515,13 @@ class Transaction {
   void EndStream();
   void SweepSome();
   void OnListed(Job job, const Reply& reply);
+
+  // block_flush.cc
+  bool FitsInBlock(const Writes::Map::value_type& write) const;
+  /// As FillPiece, of a block. Returns `first` if the next writes are not worth one.
+  WriteIterator FillBlock(WriteIterator first, std::string_view end, Write& write);
+  void OnBlockReply(Job job, const Reply& reply);
+  void FollowUpBlocks();
 
   // span_deletion.cc
   void SendSpanDeletion(const DeleteSpan& deletion);
@@ -514,7 +537,7 @@ class Transaction {
   std::uint64_t SinceOf(std::string_view key);
 
   // undoing.cc
-  void NoteUndoable(const Write& write);
+  void NoteUndoable(WriteIterator first, WriteIterator last);
 
   // two_steps.cc
   void PlaceToStay(clock::HybridTime alive);
@@ -618,6 +641,7 @@ class Transaction {
   std::uint64_t undo_from_ = 0;
   SpanDeletions deletions_;
   LockedPages pages_;
+  FlushedBlocks blocks_;
 
   std::uint64_t next_call_ = 1;
   std::size_t needed_ = 0;

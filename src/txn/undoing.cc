@@ -18,16 +18,17 @@ constexpr Knob kUndoableSpansMax("txn.undoable_spans", 256, 4);
 
 /// The writes since the innermost savepoint get a span of their own. They are often few, and
 /// rolling them back then does not pass the intents around them.
-void Transaction::NoteUndoable(const Write& write) {
+void Transaction::NoteUndoable(WriteIterator first, WriteIterator last) {
   if (writes_.marks().empty()) return;
   Undoable outer;
   Undoable inner;
-  for (const Mutation& mutation : write.mutations()) {
-    if (mutation.number() < writes_.marks().front()) continue;
-    Undoable& one = mutation.number() < writes_.marks().back() ? outer : inner;
-    if (one.newest == 0) one.span.set_begin(mutation.key());
-    one.span.mutable_end()->assign(mutation.key()).push_back('\0');
-    one.newest = std::max(one.newest, mutation.number());
+  for (; first != last; ++first) {
+    const auto& [key, value] = *first;
+    if (value.number < writes_.marks().front()) continue;
+    Undoable& one = value.number < writes_.marks().back() ? outer : inner;
+    if (one.newest == 0) one.span.set_begin(key);
+    one.span.mutable_end()->assign(key).push_back('\0');
+    one.newest = std::max(one.newest, value.number);
   }
   // The new ones are left as they are.
   if (undoable_.size() > kUndoableSpansMax.value()) {

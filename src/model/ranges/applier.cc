@@ -141,6 +141,10 @@ Result<Reply> Applier::Judge(const txn::Write& write, std::uint64_t at) {
     // An intent of an earlier flush has passed this test, and has kept others out since.
     COT_ASSIGN(const auto own, IntentOf(mutation.key()));
     if (!own || own->sequence() == 0) return Changed();
+    // This flush has sent the key in a block before, which was stored without the test.
+    if (own->unchecked() && own->sequence() == write.sequence() &&
+        !COT_TXN_MUTANT(kTrustsUncheckedBlock))
+      return Changed();
   }
   reply.set_at(std::max(at, last.value + 1));
   if (reply.at() != at) reply.set_result(Reply::LATER);

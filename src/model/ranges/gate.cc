@@ -134,6 +134,7 @@ Result<Gate::Decision> Gate::Decide(const txn::Request& request, HybridTime now)
     case txn::Request::kRefresh:
       return OfReader(Decide(request.refresh()), request);
     case txn::Request::kWrite: {
+      if (request.write().has_block_span()) return DecideBlock(request.write(), now);
       const Lookups::Batched batched = store_.Batched(request);
       return Decide(request.write(), now);
     }
@@ -509,6 +510,7 @@ Result<bool> Gate::Holds(const txn::Item& item, const txn::Id& id) const {
 }
 
 Result<Gate::Decision> Gate::Decide(const txn::Check& check) {
+  if (check.flushed()) return CheckFlushed(check);
   for (const txn::Item& item : check.keys()) {
     if (IsUnsettled(item.key(), check.at())) return Decision{.what = Do::kWait};
     COT_ASSIGN(const bool holds, Holds(item, check.id()));

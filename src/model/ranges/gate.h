@@ -129,6 +129,15 @@ class Gate {
 
   // ingestion.cc
   Result<Decision> DecideIngest(const txn::Request& request, HybridTime now);
+  Decision ProposeIngest(txn::Ingest ingest, std::uint64_t at, HybridTime now);
+
+  // gate_blocks.cc
+  /// A Write with a block.
+  Result<Decision> DecideBlock(const txn::Write& write, HybridTime now);
+  /// What keeps the block from being proposed, apart from intents; nullopt: nothing. Sets
+  /// `unchecked` if only a key's versions can tell whether its condition holds.
+  Result<std::optional<Decision>> InspectBlock(const txn::Write& write, bool& unchecked) const;
+  Result<Decision> CheckFlushed(const txn::Check& check) const;
 
   // gate_bulk.cc
   Result<Decision> DecideSpanDeletion(const txn::Request& request, HybridTime now);

@@ -1,5 +1,5 @@
 // Sorted blocks that go into the engine as files (README.md, "Ingestion"). The leader decides that
-// a block's span is vacant. Applying the command then reads no record, so it can be repeated over
+// a block may be stored. Applying the command then reads no record, so it can be repeated over
 // its own result.
 
 #include "model/ranges/ingestion.h"
@@ -14,6 +14,7 @@
 #include "model/ranges/runs.h"
 #include "model/ranges/store.h"
 #include "txn/mutants.h"
+#include "txn/mutation_block.h"
 #include "txn/parts.h"
 #include "txn/range_removal.h"
 #include "txn/routes.h"
@@ -24,6 +25,8 @@ namespace coterie::ranges {
 namespace {
 
 using SharedBlock = std::shared_ptr<const std::string>;
+
+constexpr char kIntentValueTag = (txn::Intent::kValueFieldNumber * 8) + 2;  // length-delimited
 
 txn::Reply IngestReply(txn::Reply::Result result, std::uint64_t at = 0) {
   txn::Reply reply;
@@ -36,11 +39,7 @@ txn::Reply IngestReply(txn::Reply::Result result, std::uint64_t at = 0) {
 Result<bool> HoldsRecords(const Store& store, const txn::Span& span) {
   COT_ASSIGN(const std::string intent, store.FirstIntentIn(span));
   if (!intent.empty()) return true;
-  const auto versions =
-      store.engine().Iterate(kv::layout::KeyPrefix(span.begin()), layout::VersionsEnd(span.end()));
-  versions->SeekToFirst();
-  COT_TRY(versions->status());
-  return versions->Valid();
+  return HasVersionsIn(store.engine(), span);
 }
 
 storage::SortedRecords VersionRecords(SharedBlock block, const txn::BlockSummary& summary,
@@ -65,8 +64,7 @@ storage::SortedRecords VersionRecords(SharedBlock block, const txn::BlockSummary
 /// Each record's key is `prefix` and the entry's key. Its value is `like` with the entry's value.
 storage::SortedRecords IntentRecords(SharedBlock block, const txn::BlockSummary& summary,
                                      const std::string& prefix, const txn::Intent& like) {
-  constexpr char kValueTag = (txn::Intent::kValueFieldNumber * 8) + 2;  // length-delimited
-  const std::string head = like.SerializeAsString() + kValueTag;
+  const std::string head = like.SerializeAsString() + kIntentValueTag;
   auto for_each = [block = std::move(block), prefix,
                    head](const storage::SortedRecords::Visitor& visit) {
     std::string record = prefix;
@@ -82,11 +80,49 @@ storage::SortedRecords IntentRecords(SharedBlock block, const txn::BlockSummary&
           .bytes = summary.bytes + (summary.keys * (prefix.size() + head.size() + 1))};
 }
 
+/// The same of a block of mutations, which the leader has parsed. Neighbours mostly differ only in
+/// their values, so the other fields are encoded once for all of them.
+storage::SortedRecords MutationRecords(SharedBlock block, const txn::BlockSummary& summary,
+                                       const std::string& prefix, const txn::Intent& like) {
+  auto for_each = [block = std::move(block), prefix,
+                   like](const storage::SortedRecords::Visitor& visit) {
+    txn::Intent intent = like;
+    std::string record = prefix;
+    std::string value;
+    std::size_t head_bytes = 0;
+    for (txn::BlockReader reader(*block); reader.Next();) {
+      const auto mutation = txn::ParsePackedMutation(reader.value());
+      if (!mutation) continue;
+      if (head_bytes == 0 || mutation->removed != intent.removed() ||
+          mutation->number != intent.number() || mutation->writer != intent.writer() ||
+          mutation->departures != intent.departures()) {
+        intent.set_removed(mutation->removed);
+        intent.set_number(mutation->number);
+        intent.set_writer(mutation->writer);
+        intent.mutable_departures()->assign(mutation->departures);
+        intent.SerializeToString(&value);
+        head_bytes = value.size();
+      }
+      value.erase(head_bytes);
+      if (!mutation->value.empty()) {
+        value.push_back(kIntentValueTag);
+        PutLengthPrefixed(value, mutation->value);
+      }
+      visit(record.erase(prefix.size()).append(reader.key()), value);
+    }
+  };
+  return {.for_each = std::move(for_each),
+          .bytes = summary.bytes + (summary.keys * (prefix.size() + like.ByteSizeLong())),
+          .count = summary.keys};
+}
+
 /// Returns the command's records, and counts them in `meta`.
 storage::SortedRecords PlaceIngested(const txn::Ingest& ingest, const txn::BlockSummary& summary,
                                      txn::ShardMeta& meta) {
   auto block = std::make_shared<const std::string>(ingest.block());
-  meta.set_newest(std::max(meta.newest(), ingest.at()));
+  // A flush leaves that to its commit, so that the next block needs no Check.
+  if (!ingest.mutations()) meta.set_newest(std::max(meta.newest(), ingest.at()));
+  const auto intents_of = ingest.mutations() ? MutationRecords : IntentRecords;
   txn::Intent like = ingest.intent();
   like.set_at(ingest.at());
   const txn::Span& span = summary.span;
@@ -96,7 +132,7 @@ storage::SortedRecords PlaceIngested(const txn::Ingest& ingest, const txn::Block
   // After a merge, the transaction's run may cover only some of the shard.
   if (run == nullptr || txn::FirstEnd(span.end(), run->bounds().end()) != span.end()) {
     storage::SortedRecords records =
-        ingest.has_intent() ? IntentRecords(std::move(block), summary, layout::IntentKey({}), like)
+        ingest.has_intent() ? intents_of(std::move(block), summary, layout::IntentKey({}), like)
                             : VersionRecords(std::move(block), summary, HybridTime(ingest.at()));
     meta.set_bytes(meta.bytes() + records.bytes);
     return records;
@@ -107,10 +143,27 @@ storage::SortedRecords PlaceIngested(const txn::Ingest& ingest, const txn::Block
   run->set_records(run->records() + summary.keys);
   run->set_bytes(run->bytes() + summary.bytes + (summary.keys * layout::kRunPrefixBytes));
   like.clear_owner();
-  return IntentRecords(std::move(block), summary, layout::RunKey(run->number(), {}), like);
+  return intents_of(std::move(block), summary, layout::RunKey(run->number(), {}), like);
 }
 
 }  // namespace
+
+storage::SortedRecords TakeRecords(txn::BlockBuilder& builder) {
+  const std::size_t bytes = builder.expanded_bytes();
+  auto for_each = [block = std::make_shared<const std::string>(builder.Take())](
+                      const storage::SortedRecords::Visitor& visit) {
+    for (txn::BlockReader reader(*block); reader.Next();) visit(reader.key(), reader.value());
+  };
+  return {.for_each = std::move(for_each), .bytes = bytes, .after_earlier_batches = false};
+}
+
+Result<bool> HasVersionsIn(const storage::Engine& engine, const txn::Span& span) {
+  const auto versions =
+      engine.Iterate(kv::layout::KeyPrefix(span.begin()), layout::VersionsEnd(span.end()));
+  versions->SeekToFirst();
+  COT_TRY(versions->status());
+  return versions->Valid();
+}
 
 // -- the leader --------------------------------------------------------------------------
 
@@ -119,6 +172,7 @@ Result<Gate::Decision> Gate::DecideIngest(const txn::Request& request, HybridTim
   const txn::Span& span = ingest.span();
   const txn::Owner& owner = ingest.intent().owner();
   if (span.begin() >= span.end() || ingest.block().size() > txn::kBlockBytesMax ||
+      ingest.mutations() ||
       (ingest.has_intent() && (!owner.streams() || ingest.intent().sequence() == 0))) {
     return Fail(ErrorCode::kMalformed, "a sorted block");
   }
@@ -140,15 +194,19 @@ Result<Gate::Decision> Gate::DecideIngest(const txn::Request& request, HybridTim
       locks_.HasOthersIn(span, owner.id()) || locks_.SpanInTheWay(span.begin(), owner) != nullptr) {
     return Decision{.reply = IngestReply(txn::Reply::CHANGED)};
   }
-  // No read of this shard has a later timestamp. Until the command is applied, it blocks the same
-  // requests as a range deletion.
-  txn::Write pending = txn::RemovalOf(span);
-  pending.set_at(COT_TXN_MUTANT(kIngestIntoPast) ? sent.value : now.value);
+  // No read of this shard has a later timestamp.
+  return ProposeIngest(ingest, COT_TXN_MUTANT(kIngestIntoPast) ? sent.value : now.value, now);
+}
+
+// Until the command is applied, it blocks the same requests as a range deletion.
+Gate::Decision Gate::ProposeIngest(txn::Ingest ingest, std::uint64_t at, HybridTime now) {
+  txn::Write pending = txn::RemovalOf(ingest.span());
+  pending.set_at(at);
   Decision decision{.what = Decision::Do::kPropose, .write = next_write_++};
   pending_.Add(decision.write, pending);
+  ingest.set_at(at);
   decision.command.set_clock(now.value);
-  *decision.command.mutable_ingest() = ingest;
-  decision.command.mutable_ingest()->set_at(pending.at());
+  *decision.command.mutable_ingest() = std::move(ingest);
   return decision;
 }
 
@@ -173,16 +231,21 @@ Result<Store::Answers> Store::ApplyIngest(const Command& command, const txn::Req
     return answers;
   }
   storage::SortedRecords records = PlaceIngested(ingest, *summary, meta);
-  // After a crash, other commands must not be replayed over these records. Another Ingest may be.
-  records.after_earlier_batches = !only_ingested_;
-  std::unique_ptr<storage::Ingestion> ingestion = stored_->Ingest(records);
-  ingesting_ = PendingIngest{.meta = std::move(meta),
-                             .span = summary->span,
-                             .at = HybridTime(ingest.at()),
-                             .has_intents = ingest.has_intent(),
-                             .records = std::move(records),
-                             .ingestion = std::move(ingestion)};
+  StartIngest({.meta = std::move(meta),
+               .span = summary->span,
+               .at = HybridTime(ingest.at()),
+               .has_intents = ingest.has_intent(),
+               .unchecked = ingest.intent().unchecked(),
+               .records = std::move(records)});
   return FinishIngest();
+}
+
+void Store::StartIngest(PendingIngest pending) {
+  // After a crash, other commands must not be replayed over these records. Another Ingest may be.
+  pending.records.after_earlier_batches =
+      !only_ingested_ && !(pending.converts && COT_TXN_MUTANT(kConvertsBeforeCommit));
+  pending.ingestion = stored_->Ingest(pending.records);
+  ingesting_ = std::move(pending);
 }
 
 Result<Store::Answers> Store::FinishIngest() {
@@ -190,11 +253,14 @@ Result<Store::Answers> Store::FinishIngest() {
   if (!arrived) return Answers();
   PendingIngest done = *std::exchange(ingesting_, std::nullopt);
   if (right_) COT_TRY(right_->Follow(done.records));
-  lookups_.OnIngested(done.span, done.has_intents);
-  if (!done.has_intents) tracker_.Add({done.span.begin(), done.span.end()}, done.at.value);
+  if (!done.converts) {
+    lookups_.OnIngested(done.span, done.has_intents);
+    if (!done.has_intents) tracker_.Add({done.span.begin(), done.span.end()}, done.at.value);
+  }
   const bool only_ingested = only_ingested_ || done.ingestion->flushed_earlier_batches();
-  COT_TRY(Write({}, std::move(done.meta)));
+  COT_TRY(Write(std::move(done.after), std::move(done.meta)));
   only_ingested_ = only_ingested;
+  if (done.converts) return Answers();
   if (follower_ != nullptr && done.has_intents) {
     done.records.for_each([this](std::string_view record, std::optional<std::string_view> value) {
       if (value) follower_->OnIntent(record, *value);
@@ -202,8 +268,10 @@ Result<Store::Answers> Store::FinishIngest() {
   } else if (follower_ != nullptr) {
     follower_->OnReplaced();  // a block has more keys than a feed's window keeps
   }
+  txn::Reply reply = IngestReply(txn::Reply::DONE, done.at.value);
+  reply.set_unchecked(done.unchecked);
   Answers answers;
-  answers.push_back(std::make_unique<ranges::Answer>(IngestReply(txn::Reply::DONE, done.at.value)));
+  answers.push_back(std::make_unique<ranges::Answer>(std::move(reply)));
   return answers;
 }
 

@@ -5,6 +5,7 @@
 
 #include "base/knob.h"
 #include "coterie/txn.pb.h"
+#include "model/ranges/ingestion.h"
 #include "txn/mutants.h"
 
 namespace coterie::ranges {
@@ -22,15 +23,6 @@ std::uint64_t BytesOf(std::string_view record, std::string_view value) {
   return streamed ? record.size() + value.size() : 0;
 }
 
-/// A crash before the right side is whole discards it, so the order of its writes does not matter.
-storage::SortedRecords TakeRecords(txn::BlockBuilder& builder) {
-  const std::size_t bytes = builder.expanded_bytes();
-  auto for_each = [block = std::make_shared<const std::string>(builder.Take())](
-                      const storage::SortedRecords::Visitor& visit) {
-    for (txn::BlockReader reader(*block); reader.Next();) visit(reader.key(), reader.value());
-  };
-  return {.for_each = std::move(for_each), .bytes = bytes, .after_earlier_batches = false};
-}
 }  // namespace
 
 RightSide::RightSide(const storage::Engine& from, std::unique_ptr<storage::Engine> to,
@@ -41,6 +33,7 @@ RightSide::RightSide(const storage::Engine& from, std::unique_ptr<storage::Engin
       spans_(layout::SpansBehind(begin_)),
       next_(spans_.front().begin) {}
 
+// A crash before the right side is whole discards it, so its files need no flush before them.
 Result<bool> RightSide::CopySome(std::size_t records_max) {
   COT_TRY(WriteQueued());
   if (waiting()) return false;

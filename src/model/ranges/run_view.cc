@@ -168,7 +168,9 @@ class RunSource {
   bool damaged_ = false;
 };
 
-/// No two sources have the same key: a key has one intent, and one version for each time.
+/// A key has one intent, and one version for each time. But a converted file arrives before its run
+/// is advanced, so a run and the stored versions, which are the last source, may have equal
+/// records.
 class RunMerge final : public storage::Iterator {
  public:
   RunMerge(std::vector<RunSource> sources, std::string lower, std::string upper)
@@ -220,13 +222,16 @@ class RunMerge final : public storage::Iterator {
     current_ = nullptr;
     for (;;) {
       RunSource* first = nullptr;
+      bool is_stored_too = false;
       for (RunSource& source : sources_) {
         if (source.failed()) return;
-        if (source.valid() && (first == nullptr || (source.key() < first->key()) != back))
-          first = &source;
+        if (!source.valid()) continue;
+        const int order = first == nullptr ? 0 : source.key().compare(first->key());
+        is_stored_too = first != nullptr && order == 0 && &source == &sources_.back();
+        if (first == nullptr || (back ? order > 0 : order < 0)) first = &source;
       }
       if (first == nullptr || (back ? first->key() < lower_ : first->key() >= upper_)) return;
-      if (first->Show()) {
+      if ((!is_stored_too || COT_TXN_MUTANT(kConvertedTwice)) && first->Show()) {
         current_ = first;
         return;
       }

@@ -37,6 +37,7 @@ Status Store::Load(storage::Engine& engine) {
   engine_ = &view_;
   right_.reset();  // it was a copy of another engine
   ingesting_.reset();
+  converted_.reset();
   only_ingested_ = false;
   handover_.reset();
   tracker_.Reset();
@@ -119,7 +120,10 @@ Status Store::AnnounceRuns(const std::vector<txn::Run>& concluded) {
 Result<std::vector<std::unique_ptr<model::StateMachine::Answer>>> Store::Apply(
     std::span<const Command> commands, LogIndex upto, Term upto_term) {
   COT_ASSERT(engine_ != nullptr && applied() <= upto);
-  if (ingesting_) return FinishIngest();
+  if (ingesting_) {
+    COT_ASSIGN(Answers finished, FinishIngest());
+    if (ingesting_ || !finished.empty()) return finished;
+  }
   if (unconverted().runs > kUnconvertedRunsMax.value()) COT_TRY(ConvertSome(records_max_));
   Answers answers;
   answers.reserve(commands.size());

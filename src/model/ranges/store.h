@@ -27,6 +27,7 @@ namespace coterie::ranges {
 
 using clock::HybridTime;
 
+struct ConvertedFile;
 class VersionSweep;
 
 /// Who coordinates a transaction and says nothing for so long counts as dead, by the clock of the
@@ -162,13 +163,22 @@ class Store final : public model::StateMachine {
   /// Turns some of their records into versions, which changes no result. Returns how many it has
   /// read; 0: there is nothing to do until a command comes. Errors: kCorruptState, kIo, kDiskFull.
   Result<std::size_t> ConvertSome(std::size_t records_max);
+  /// The same, but it collects the versions over several calls and ingests them once they have
+  /// `file_bytes`. Commands wait for that file, and so does this call, which returns 0 meanwhile.
+  /// Needs Feature::kIngestedRuns.
+  Result<std::size_t> ConvertByFile(std::size_t records_max, std::size_t file_bytes);
+  /// Whether ConvertByFile holds such versions, or has begun to ingest them.
+  bool has_converted_file() const { return converted_ != nullptr || ingests_conversion(); }
+  bool ingests_conversion() const { return ingesting_ && ingesting_->converts; }
   struct Unconverted {
     std::size_t runs = 0;
     std::uint64_t records = 0;      ///< an estimate
     HybridTime oldest{UINT64_MAX};  ///< of their commits
+    std::uint64_t next_bytes = 0;   ///< of the run that is converted next
   };
   Unconverted unconverted() const;
-  /// True once each time that runs of so many bytes have been converted or removed.
+  /// True once each time that runs of so many bytes have been converted or removed. Those that
+  /// have left garbage do not count, since its purge reclaims their space too.
   bool TakeEndedRuns(std::uint64_t bytes_min);
 
   // Where it begins and ends (bounds.cc).
@@ -268,6 +278,7 @@ class Store final : public model::StateMachine {
   Result<Answers> ApplySplit(const Command& command, const txn::Request& request);
   /// As ApplySplit, of an Ingest (ingestion.cc). FinishIngest goes on with it while `ingesting_`.
   Result<Answers> ApplyIngest(const Command& command, const txn::Request& request);
+  void StartIngest(PendingIngest pending);
   Result<Answers> FinishIngest();
   /// Requires: not `ingesting_`, which holds the next meta.
   Status Write(storage::Batch batch, txn::ShardMeta meta);
@@ -310,7 +321,8 @@ class Store final : public model::StateMachine {
   txn::ShardMeta meta_;
   std::unique_ptr<RightSide> right_;  // null: no split is being prepared
   std::optional<PendingIngest> ingesting_;
-  bool only_ingested_ = false;  // since the engine was last flushed for an Ingest
+  std::shared_ptr<ConvertedFile> converted_;  // null: none is being collected
+  bool only_ingested_ = false;                // since the engine was last flushed for an Ingest
   std::optional<Handover> handover_;
   Neighbours neighbours_;
   std::function<void(const std::string&)> released_;

@@ -88,6 +88,7 @@ void WriteTracker::Follow(const storage::Batch& batch, const txn::ShardMeta& bef
 
 // In a busy shard most keys are soon in some entry, and then need no allocation and no sorting.
 void WriteTracker::AddKey(std::string_view key, std::uint64_t at) {
+  if (marks_.empty()) return;
   const auto sorted = std::span(entries_).first(sorted_end_).subspan(sorted_begin_);
   const auto after = std::ranges::upper_bound(
       sorted, key, {}, [](const Entry& entry) { return std::string_view(entry.span.begin); });
@@ -183,7 +184,7 @@ txn::WrittenPage WriteTracker::Answer(const txn::WrittenQuery& query, const txn:
     if (entry.at > query.since && entry.span.Reaches(span.begin) && span.Reaches(entry.span.begin))
       page.spans.push_back(entry.span);
   }
-  // The keys of a run pass through Follow only when they are converted.
+  // The keys of a run are noted only when they are converted.
   for (const txn::Run& run : meta.runs()) {
     if (run.committed_at() > query.since)
       page.spans.push_back({run.keys().begin(), run.keys().end()});

@@ -27,6 +27,7 @@ class WriteTracker {
   void Follow(const storage::Batch& batch, const txn::ShardMeta& before,
               const txn::ShardMeta& after);
   void Add(txn::KeySpan span, std::uint64_t at);
+  void AddKey(std::string_view key, std::uint64_t at);
   /// Requires: no intent in `span` can commit by the reader's time.
   txn::WrittenPage Answer(const txn::WrittenQuery& query, const txn::KeySpan& span,
                           const txn::ShardMeta& meta);
@@ -39,7 +40,6 @@ class WriteTracker {
 
     std::size_t bytes() const { return sizeof(Entry) + span.begin.size() + span.end.size(); }
   };
-  void AddKey(std::string_view key, std::uint64_t at);
   void ForgetBeforeBase();
   /// Leaves at most three quarters of the entries.
   void Shrink();

@@ -257,6 +257,7 @@ class RaftGroups final : public Kind {
   /// Of all range shards here, and heard of by the members of their groups.
   clock::HybridClock clock_{std::chrono::years(100)};
   ScanPacer scans_{host_.world.executor()};
+  std::weak_ptr<runtime::MemoryCharge> converted_file_;     // see RangeStart
   std::map<ShardId, std::unique_ptr<ModelGroup>> groups_;   // but for control's
   std::map<ShardId, std::unique_ptr<ModelGroup>> retired_;  // still held by requests, perhaps
   std::map<ShardId, std::unique_ptr<Membership>> memberships_;

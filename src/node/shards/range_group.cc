@@ -150,6 +150,7 @@ void RangeGroup::Start() {
 void RangeGroup::Stop() {
   stopped_ = true;
   scope_.Cancel();
+  converting_.file.reset();
   group_->Stop();
   replica().applied_changed().NotifyAll();
   settled_.NotifyAll();

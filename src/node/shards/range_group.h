@@ -37,6 +37,8 @@ struct RangeStart {
   clock::HybridClock* clock = nullptr;
   /// Shared by all range shards of this reactor; it outlives the group.
   ScanPacer* scans = nullptr;
+  /// The same: the memory of the one file that the reactor's shards convert at a time.
+  std::weak_ptr<runtime::MemoryCharge>* converted_file = nullptr;
   ranges::Store::NewEngine new_engine;
   std::function<void()> moved;  ///< its log has changed its bounds
   std::function<std::uint32_t()> active_version;
@@ -178,6 +180,8 @@ class RangeGroup final : public RangeReplica, public ModelGroup {
   runtime::Task<Result<runtime::JobStep>> ResolveSome(Term term);
   void StartConversion();
   runtime::Task<Result<runtime::JobStep>> ConvertStep();
+  /// Whether the next step of the conversion goes into a file.
+  bool ConvertsByFile();
 
   const GroupHost& host_;
   runtime::World& world_;
@@ -215,6 +219,12 @@ class RangeGroup final : public RangeReplica, public ModelGroup {
     LogIndex applied;                   // when it became idle last,
     Instant applied_since;              // and since when that is so
   } purging_;
+  struct {
+    std::shared_ptr<runtime::MemoryCharge> file;  // while the store has one
+    LogIndex applied;                             // when commands were last counted
+    Instant counted_at;
+    Instant busy_until;
+  } converting_{};
   /// One round of the job that resolves old intents.
   struct IntentRound {
     enum class Stage : std::uint8_t { kCounting, kInquiring, kResolving };

@@ -8,6 +8,7 @@
 #include <memory>
 #include <utility>
 
+#include "base/feature.h"
 #include "base/knob.h"
 #include "model/ranges/layout.h"
 #include "node/host/disk_watch.h"
@@ -29,6 +30,12 @@ constexpr Duration kResolveTimeout = 5s;
 constexpr Knob kConvertedRecords("ranges.converted_records", 1000, 2);
 constexpr Knob kReclaimedRunBytes("ranges.reclaimed_run_bytes", 64U << 20, 64U << 10);
 constexpr Duration kConversionInterval = 500ms;
+constexpr Knob kFileRunBytesMin("ranges.file_run_bytes", 1U << 20, 128);
+constexpr Knob kConvertedFileBytes("ranges.converted_file_bytes", 4U << 20, 4096);
+constexpr Duration kConvertedFilePoll = 5ms;
+constexpr Duration kConvertedFileWait = 100ms;  // for that of another shard
+constexpr Duration kBusyShardWindow = 1s;
+constexpr std::uint64_t kBusyShardCommands = 32;
 // No request waits for a conversion, so only a large backlog raises its share of a busy reactor.
 constexpr std::uint64_t kUrgentConversionRecords = 20'000'000;
 }  // namespace
@@ -41,21 +48,54 @@ void RangeGroup::StartConversion() {
                                [this] { return ConvertStep(); }));
 }
 
+// Commands wait for a file, so a shard that has many converts through the memtable.
+bool RangeGroup::ConvertsByFile() {
+  const Instant now = world_.Now();
+  if (store_.ingests_conversion()) return true;
+  if (store_.unconverted().runs == 0) {
+    converting_ = {};
+    return false;
+  }
+  if (now >= converting_.counted_at + kBusyShardWindow) {
+    converting_.counted_at = now;
+    converting_.applied = store_.applied();
+  }
+  if (store_.applied() > converting_.applied + kBusyShardCommands)
+    converting_.busy_until = now + (2 * kBusyShardWindow);
+  return now >= converting_.busy_until &&
+         store_.unconverted().next_bytes >= kFileRunBytesMin.value() &&
+         HasFeature(among_.active_version(), Feature::kIngestedRuns);
+}
+
 runtime::Task<Result<runtime::JobStep>> RangeGroup::ConvertStep() {
   using runtime::JobStep;
   const std::uint64_t backlog = store_.unconverted().records;
   // A conversion copies the run, and a full disk keeps its reserve for the log and for deletions.
-  if (backlog > 0 && (storage::StallOf(world_) != storage::WriteStall::kNone ||
-                      storage::WritesMayBlock(world_) || !CheckDiskSpace(world_)))
+  if (backlog > 0 && !store_.ingests_conversion() &&
+      (storage::StallOf(world_) != storage::WriteStall::kNone || !CheckDiskSpace(world_)))
     co_return JobStep::IdleFor(kConversionInterval, {.backlog = backlog});
-  const auto done = co_await storage::ReadWithoutBlocking(
-      [this] { return store_.ConvertSome(kConvertedRecords.value()); });
+  const bool by_file = ConvertsByFile();
+  const bool needs_memory = by_file && converting_.file == nullptr;
+  if ((backlog > 0 && storage::WritesMayBlock(world_)) ||
+      (needs_memory && !among_.converted_file->expired()))
+    co_return JobStep::IdleFor(kConvertedFileWait, {.backlog = backlog});
+  if (needs_memory) {
+    *among_.converted_file = converting_.file = std::make_shared<runtime::MemoryCharge>(
+        world_.memory().Charge(runtime::MemoryConsumer::kBackground, kConvertedFileBytes.value()));
+  }
+  const auto done = co_await storage::ReadWithoutBlocking([this, by_file] {
+    return by_file ? store_.ConvertByFile(kConvertedRecords.value(), kConvertedFileBytes.value())
+                   : store_.ConvertSome(kConvertedRecords.value());
+  });
+  if (!done || !store_.has_converted_file()) converting_.file.reset();
   if (!done) {
     replica().OnDamage(done.error());
     co_return JobStep::Finished();
   }
   if (*done > 0)
     co_return JobStep::Continue({.done = *done, .backlog = store_.unconverted().records});
+  if (store_.has_converted_file())
+    co_return JobStep::IdleFor(kConvertedFilePoll, {.backlog = backlog});
   if (!store_.TakeEndedRuns(kReclaimedRunBytes.value()))
     co_return JobStep::IdleUntil(replica().applied_changed(), kConversionInterval);
   // One range deletion is too small to make the engine compact. A snapshot may replace it

@@ -23,7 +23,8 @@ constexpr Duration kClockAdvanceTimeout = 5s;
 
 runtime::Task<Result<runtime::JobStep>> RangeGroup::PurgeStep() {
   using runtime::JobStep;
-  if (storage::StallOf(world_) == storage::WriteStall::kStop || storage::WritesMayBlock(world_)) {
+  if (storage::StallOf(world_) == storage::WriteStall::kStop || storage::WritesMayBlock(world_) ||
+      store_.ingests_conversion()) {
     co_return JobStep::IdleFor(kRangePurgeInterval, {.backlog = purging_.backlog});
   }
   const std::uint64_t before = store_.purged().records;

@@ -103,6 +103,7 @@ runtime::Task<Status> RaftGroups::OpenRange(ShardId shard, GroupStart start) {
       .end = control_state_.FoundersOf(shard).end,
       .clock = &clock_,
       .scans = &scans_,
+      .converted_file = &converted_file_,
       .new_engine = [this](const txn::Split& split) { return BeginRightSide(split); },
       .moved = [this] { control_state_.changed().NotifyAll(); },
       .active_version = [this] { return control_state_.map()->active_version; },

@@ -15,6 +15,9 @@ constexpr Knob kFlushKeys("txn.flush_keys", 4096, 8);
 constexpr Knob kFlushBytes("txn.flush_bytes", 2u << 20, 1024);
 constexpr Knob kShortFlushBytes("txn.short_flush_bytes", 256U << 10,
                                 1024);  // under memory pressure
+// Enough for a table file, and few enough that a leader can hold the locks and hand them over.
+constexpr Knob kBlockFlushBytes("txn.block_flush_bytes", 512U << 10, 128);
+constexpr std::uint64_t kBlockFlushPages = 64;
 }  // namespace
 
 bool Session::AllStream() const {
@@ -33,7 +36,9 @@ bool Session::IsFull(std::size_t bytes_max) const {
   if (writes.bytes() >= kShortFlushBytes.value() && memory_.IsShort()) return true;
   if (writes.all().size() < kFlushKeys.value() && writes.bytes() < kFlushBytes.value())
     return false;
-  return core_.streams() || core_.locked_keys() >= kFirstFlushLocks;
+  if (!core_.streams()) return core_.locked_keys() >= kFirstFlushLocks;
+  return !core_.flushes_blocks() || writes.bytes() >= kBlockFlushBytes.value() ||
+         core_.unflushed_pages() >= kBlockFlushPages || memory_.IsShort();
 }
 
 runtime::Task<Status> Session::Flush(txn::Span span) {

@@ -15,7 +15,8 @@ namespace coterie::node {
 namespace {
 constexpr Duration kBeatInterval = 1s;
 constexpr Duration kWatcherInterval = 100ms;
-constexpr Duration kAnswerWithin = 1s;  // a leader that is cut off never answers
+constexpr Duration kAnswerWithin = 1s;    // a leader that is cut off never answers
+constexpr Duration kBlockExtraTime = 2s;  // a flushed block is written as a file
 constexpr Duration kLocalTimeoutMax = 16s;
 constexpr std::size_t kScanBytesMax = 64u << 20;
 constexpr std::size_t kScannedItemOverhead = 128;
@@ -512,7 +513,9 @@ runtime::Task<void> Session::Deliver(txn::Transaction::Call call) {
   const std::optional<ShardId> shard =
       call.coordinator == 0 ? std::optional(call.shard) : std::nullopt;
   const Instant sent = world.Now();
-  const Instant until = once ? deadline_ : AttemptDeadline(shard);
+  const bool is_block = call.request.write().has_block_span();
+  const Instant until =
+      once ? deadline_ : AttemptDeadline(shard) + (is_block ? kBlockExtraTime : 0s);
   MarkIfReclaiming(call.request);
   const bool routed = call.coordinator == 0 && !call.request.has_unlock();
   auto asked =
@@ -549,6 +552,12 @@ runtime::Task<void> Session::Deliver(txn::Transaction::Call call) {
       deadline_ = std::max(deadline_, world.Now() + kNextPageWithin);
     if (call.read_ahead) ReadAheadOf(number, call.shard, *reply);
     Step(number, *reply);
+  } else if (is_block && IsRefusedForSpace(reply.error()) &&
+             !storage::IsWriteStalled(reply.error())) {
+    // There is no room for a file, but deletions may still use the reserve.
+    txn::Reply by_key;
+    by_key.set_result(txn::Reply::BY_KEY);
+    core_.Step(number, by_key);
   } else if (once && (replaced || IsRefusedForSpace(reply.error()))) {
     // Waiting would not help. A retry cut off by the deadline would have no known outcome.
     NoteFailure(shard, reply.error(), sent);

@@ -5,6 +5,7 @@
 
 #include "base/assert.h"
 #include "base/feature.h"
+#include "base/knob.h"
 #include "keyspace/traits.h"
 #include "node/host/node_clock.h"
 #include "service/txn/held.h"
@@ -48,6 +49,9 @@ std::shared_ptr<Session> Transactions::NewSession(std::string keyspace, std::uin
   options.sql_locks = HasFeature(version, Feature::kSqlLocks);
   options.announces_commit = HasFeature(version, Feature::kBatchedResolution);
   options.span_commits = HasFeature(version, Feature::kSpanCommits);
+  options.flushes_blocks = HasFeature(version, Feature::kIngestedRuns);
+  static constexpr Knob kBlockKeys("txn.block_keys", txn::Options::Sizes().block_keys, 2);
+  options.sizes.block_keys = kBlockKeys.value();
   return std::make_shared<Session>(*this, std::move(keyspace), id, std::move(routes), options,
                                    deadline);
 }
