@@ -181,6 +181,7 @@ coterie_cluster_test(sql_snapshots_long protocols/postgres/e2e_sql_snapshots.py 
 coterie_cluster_test(sql_text_search_long protocols/postgres/e2e_sql_text_search.py ENVIRONMENT TEXT_SEARCH_ROUNDS=20)
 coterie_cluster_test(sql_delete_operations_long protocols/postgres/sql_delete_operations.py)
 coterie_cluster_test(sql_foreign_keys_large_long protocols/postgres/sql_foreign_keys_large.py TIMEOUT 3600)
+coterie_cluster_test(sql_ingested_writes_long protocols/postgres/sql_ingested_writes.py)
 coterie_cluster_test(sql_ingest_faults_long protocols/postgres/sql_ingest_faults.py)
 coterie_cluster_test(sql_large_long protocols/postgres/sql_large.py ARGS 1000000)
 coterie_cluster_test(sql_large_writes_drawn_long protocols/postgres/sql_large_writes_drawn.py)

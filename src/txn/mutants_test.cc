@@ -92,6 +92,18 @@ TEST(WorkloadMutant, IsKilled) {
   }
 }
 
+TEST(BlockMutant, IsKilled) {
+  using Workload = testing::SimulatedRanges::Workload;
+  for (const Mutant mutant : {Mutant::kBlockOverIntents, Mutant::kBlockUnchecked}) {
+    active_mutant = mutant;
+    std::string failure;
+    for (std::uint64_t seed = 1; seed <= 100 && failure.empty(); ++seed)
+      failure = testing::SimulatedRanges(seed, Workload::kStreaming).WithBlocks().Run(1000);
+    active_mutant = Mutant::kNone;
+    EXPECT_NE(failure, "") << static_cast<int>(mutant) << " survives";
+  }
+}
+
 // The randomized test meets these two too rarely.
 
 TEST(RareMutant, UnlockOneSide) {

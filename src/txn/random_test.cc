@@ -56,6 +56,24 @@ TEST(TransactionRandom, StreamingIsWhatItsLevelPromises) {
   EXPECT_GT(outcomes_carried, seeds / 4);
 }
 
+// Claim: the same holds if flushes are sent as blocks, also beside span deletions.
+TEST(TransactionRandom, BlocksAreWhatTheirLevelPromises) {
+  using Workload = testing::SimulatedRanges::Workload;
+  std::size_t blocks = 0;
+  std::size_t refused = 0;
+  std::uint64_t seeds = 40;
+  if (const char* more = std::getenv("TXN_SEEDS")) seeds = std::strtoull(more, nullptr, 10);
+  for (std::uint64_t seed = 1; seed <= seeds; ++seed) {
+    testing::SimulatedRanges ranges(seed,
+                                    seed % 7 == 0 ? Workload::kDeleting : Workload::kStreaming);
+    ASSERT_EQ(ranges.WithBlocks().Run(3000), "") << "seed " << seed;
+    blocks += ranges.blocks();
+    refused += ranges.refused_blocks();
+  }
+  EXPECT_GT(blocks, 10 * seeds);
+  EXPECT_GT(refused, 3 * seeds);
+}
+
 // Claim: guards on all that they have read make snapshot transactions serializable.
 TEST(TransactionRandom, GuardsExcludeWriteSkew) {
   std::size_t committed = 0;

@@ -12,10 +12,13 @@
 #include "base/random.h"
 #include "model/kv/test_support.h"
 #include "model/ranges/gate.h"
+#include "model/ranges/layout.h"
 #include "storage/testing/shared_engine.h"
 #include "txn/mutants.h"
+#include "txn/parts.h"
 #include "txn/range_removal.h"
 #include "txn/sorted_block.h"
+#include "txn/transaction.h"
 
 namespace coterie::ranges {
 namespace {
@@ -398,6 +401,179 @@ TEST(Ingestion, MutantsAreKilled) {
     for (std::uint64_t seed = 1; seed <= 30 && !killed; ++seed)
       killed = !IngestHistory(seed).Run().empty();
     txn::active_mutant = txn::Mutant::kNone;
+    EXPECT_TRUE(killed) << "mutant " << static_cast<int>(mutant) << " survives";
+  }
+}
+
+/// Transactions that flush blocks over existing keys, and a follower that converts their runs by
+/// file while it crashes and prepares a split.
+class BlockFlushHistory {
+ public:
+  explicit BlockFlushHistory(std::uint64_t seed) : random_(seed) {
+    split_.mutable_split()->set_at(DrawKey());
+  }
+
+  /// "": no difference was found.
+  std::string Run() {
+    for (std::uint64_t number = 1; number <= 12; ++number) {
+      if (!Transact(number)) return "a transaction's fate";
+      if (RowsOfStore(shard_.leader, shard_.now) != rows_) return "the leader's rows";
+      if (!DriveFollower()) return "the follower's versions";
+    }
+    split_.set_clock(shard_.now += 2 * kHistoryMs * kIngestTick);
+    shard_.log.push_back(split_.SerializeAsString());
+    while (shard_.follower_lags()) shard_.Step(shard_.follower);
+    Store right;
+    EXPECT_TRUE(right.Load(*shard_.right_engine));
+    IngestedRows both;
+    std::size_t versions = 0;
+    for (Store* side : {&shard_.follower, &right}) {
+      for (bool more = true; more;) more = side->PurgeSome(100).value();
+      both.merge(RowsOfStore(*side, shard_.now));
+      versions += VersionsOf(*side, /*reverse=*/false).size();
+    }
+    if (both != rows_) return "the follower's rows";
+    return versions == rows_.size() ? "" : "garbage is left";
+  }
+
+  int blocks = 0;
+  int crashes_in_conversions = 0;
+
+ private:
+  using Versions = std::multimap<std::string, std::string>;
+
+  static Versions VersionsOf(const Store& store, bool reverse) {
+    Versions all;
+    const auto at = store.engine().Iterate(kv::layout::KeyPrefix({}), layout::VersionsEnd({}));
+    for (reverse ? at->SeekToLast() : at->SeekToFirst(); at->Valid();
+         reverse ? at->Prev() : at->Next())
+      all.emplace(at->key(), at->value());
+    return all;
+  }
+  std::string DrawKey() { return fmt::format("k{}{:02}", '\0', random_.Below(60)); }
+  HybridTime Tick() { return HybridTime(shard_.now += kIngestTick); }
+  Reply Noted(Reply reply) {
+    if (versions_.size() == shard_.log.size())
+      versions_.push_back(VersionsOf(shard_.leader, /*reverse=*/false));
+    return reply;
+  }
+
+  /// A block may arrive twice, or first in part, as after a split that a merge has undone.
+  void Deliver(txn::Transaction& transaction) {
+    for (auto calls = transaction.TakeCalls(); !calls.empty(); calls = transaction.TakeCalls()) {
+      for (const txn::Transaction::Call& call : calls) {
+        const bool is_block = call.request.write().has_block_span();
+        if (is_block) sent_.push_back(call.request);
+        if (is_block && random_.Chance(0.3)) {
+          const txn::Routes halves{{{"", ShardId(0)}, {DrawKey(), ShardId(1)}}};
+          Noted(shard_.Ask(txn::Divide(call.request, halves).front().request));
+        }
+        const Reply reply = Noted(shard_.Ask(call.request));
+        blocks += is_block && reply.result() == Reply::DONE ? 1 : 0;
+        transaction.Step(call.number, reply);
+      }
+    }
+  }
+  /// Returns the keys.
+  std::set<std::string> FlushSome(txn::Transaction& transaction, IngestedRows& rows) {
+    std::set<std::string> keys;
+    while (keys.size() < 6) keys.insert(DrawKey());
+    for (const std::string& key : keys) {
+      const bool removes = random_.Chance(0.4);
+      rows[key] = std::string(random_.Below(3) * 70, static_cast<char>('a' + random_.Below(26)));
+      EXPECT_TRUE(removes ? transaction.RemoveRow(key, txn::Departure::DELETED, {})
+                          : transaction.Put(key, rows[key]));
+      if (removes) rows.erase(key);
+    }
+    transaction.Flush({}, Tick(), /*numbered=*/true);
+    Deliver(transaction);
+    return keys;
+  }
+  /// It must restart exactly if it writes a key that has changed since its snapshot.
+  bool Transact(std::uint64_t number) {
+    txn::Id id;
+    id.set_number(number);
+    txn::Transaction transaction(
+        id, txn::Routes{{{"", ShardId(0)}}},
+        {.isolation = txn::Isolation::kSnapshot,
+         .not_before = Tick(),
+         .coordinator = 1,
+         .span_commits = true,
+         .flushes_blocks = true,
+         .sizes = {.piece_keys = 2, .block_keys = 2, .block_prefix_bytes = 0}});
+    const std::string changed = random_.Chance(0.7) ? DrawKey() : "";
+    if (!changed.empty()) Noted(shard_.Put(changed, rows_[changed] = "other"));
+    IngestedRows rows = rows_;
+    sent_.clear();
+    for (std::uint64_t flushes = 1 + random_.Below(3); flushes > 0; --flushes) {
+      const IngestedRows before = rows;
+      const std::uint64_t savepoint = transaction.Mark();
+      const bool conflicts = FlushSome(transaction, rows).contains(changed);
+      const bool restarts = transaction.fate() == txn::Fate::kRestart;
+      if (conflicts || restarts) return conflicts == restarts;
+      if (random_.Chance(0.3)) {
+        EXPECT_TRUE(transaction.GoBackSome(savepoint, 1));
+        transaction.UndoFlushed(savepoint);
+        Deliver(transaction);
+        rows = before;
+      }
+      Noted(shard_.Ask(sent_.at(random_.Below(sent_.size()))));
+    }
+    transaction.Commit(Tick());
+    Deliver(transaction);
+    rows_ = rows;
+    return transaction.fate() == txn::Fate::kCommitted;
+  }
+  bool DriveFollower() {
+    Store& follower = shard_.follower;
+    for (int turn = 0; turn < 30; ++turn) {
+      if (shard_.follower_lags() && random_.Chance(0.7)) shard_.Step(follower);
+      if (random_.Chance(0.2)) EXPECT_TRUE(follower.PrepareSplit(split_.split()));
+      if (random_.Chance(0.05)) EXPECT_TRUE(follower.ConvertSome(2));
+      if (random_.Chance(0.5)) EXPECT_TRUE(follower.ConvertByFile(2, random_.Below(500)));
+      if (random_.Chance(0.04)) {
+        crashes_in_conversions += follower.ingests_conversion() ? 1 : 0;
+        shard_.follower_engine.Crash();
+        EXPECT_TRUE(follower.Load(shard_.follower_engine));
+      }
+      if (VersionsOf(follower, random_.Chance(0.5)) != versions_.at(follower.applied().value))
+        return false;
+    }
+    return true;
+  }
+
+  Random random_;
+  IngestShard shard_;
+  Request split_;
+  IngestedRows rows_;
+  std::vector<Request> sent_;                   // the blocks of the open transaction
+  std::vector<Versions> versions_{Versions()};  // the leader's, by log position
+};
+
+// Claim: flushed blocks conflict and roll back like single writes, a replica shows the leader's
+// versions at each log position whenever it crashes, and the purge finds all that they replaced.
+TEST(BlockFlush, AgreesWithAMap) {
+  int blocks = 0;
+  int crashes_in_conversions = 0;
+  for (std::uint64_t seed = 1; seed <= 30; ++seed) {
+    BlockFlushHistory history(seed);
+    ASSERT_EQ(history.Run(), "") << "seed " << seed;
+    blocks += history.blocks;
+    crashes_in_conversions += history.crashes_in_conversions;
+  }
+  EXPECT_GT(blocks, 200);
+  EXPECT_GT(crashes_in_conversions, 20);
+}
+
+TEST(BlockFlush, MutantsAreKilled) {
+  using enum txn::Mutant;
+  for (const txn::Mutant mutant : {kBlockOverIntents, kBlockUnchecked, kTrustsUncheckedBlock,
+                                   kConvertedTwice, kConvertsBeforeCommit}) {
+    txn::active_mutant = mutant;
+    bool killed = false;
+    for (std::uint64_t seed = 1; seed <= 60 && !killed; ++seed)
+      killed = !BlockFlushHistory(seed).Run().empty();
+    txn::active_mutant = kNone;
     EXPECT_TRUE(killed) << "mutant " << static_cast<int>(mutant) << " survives";
   }
 }

@@ -11,6 +11,8 @@ void SimulatedRanges::Serve(Shard& shard, Request request, std::int64_t until, A
   Hear(shard.node, shard.store.newest());
   auto decision = shard.gate.Decide(request, Tick(shard.node));
   COT_ASSERT(decision.has_value());
+  blocks_ += decision->command.has_ingest() ? 1 : 0;
+  refused_blocks_ += decision->reply.result() == Reply::BY_KEY ? 1 : 0;
   switch (decision->what) {
     case ranges::Gate::Decision::Do::kPropose:
       return Propose(shard, *decision, std::move(request), until, std::move(answer));

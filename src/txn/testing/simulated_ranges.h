@@ -39,6 +39,10 @@ class SimulatedRanges {
   /// Keys and spans are read as lists, and with kLocking the shared locks are range locks.
   SimulatedRanges& UseKeyLists();
   std::size_t lists() const { return lists_; }
+  /// Before Run: each flush is sent as blocks, and runs are also converted by file.
+  SimulatedRanges& WithBlocks();
+  std::size_t blocks() const { return blocks_; }  ///< that were proposed
+  std::size_t refused_blocks() const { return refused_blocks_; }
   /// Runs clients for so long, then reads everything once more. What is wrong with what they saw;
   /// "": nothing.
   std::string Run(std::int64_t ms);
@@ -270,6 +274,8 @@ class SimulatedRanges {
   std::size_t rolled_back_ = 0;
   std::size_t outcomes_carried_ = 0;
   std::size_t early_resolves_ = 0;
+  std::size_t blocks_ = 0;
+  std::size_t refused_blocks_ = 0;
   std::size_t refused_conditions_ = 0;
   std::int64_t next_element_ = 1;
   std::size_t committed_ = 0, restarted_ = 0, prepared_ = 0, streamed_ = 0;

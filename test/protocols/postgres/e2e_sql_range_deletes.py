@@ -209,7 +209,7 @@ def costs_are_low():
             # The rows before the statement turns out large are read again, with their locks.
             claim(plan[0][0][0]["Rows Read"] <= rows + 21_000, "the rows are read once", plan)
             after = settled_metric(demo, "engine_written_records")
-            claim(after - written <= 4.2 * 30_000, "a row and its index entry take an intent and a version each", after - written)
+            claim(after - written <= 0.5 * 30_000, "rows and index entries bypass the memtable", after - written)
             expect(one, f"INSERT INTO item SELECT g, g, '' FROM generate_series({rows + 1}, {rows + 20_000}) g")
             written = settled_metric(demo, "engine_written_records")
             changes(one, "DELETE FROM item", 30_000)
