@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "base/feature.h"
 #include "base/knob.h"
 #include "cql/read_steps.h"
 #include "cql/types/key.h"
@@ -120,8 +121,7 @@ Task<void> DeleteStale(Engine* engine, StaleCandidates candidates) {
       .keyspace = keyspace.stored_name,
       .first_shard = keyspace.first_shard,
       .partition = std::string(TargetOf(candidates.entries.front().second).first)};
-  if (engine->tables().CountReachable(write.keyspace, write.partition) < keyspace.replicas)
-    co_return;
+  if (!CanDeleteEntries(*engine, keyspace, write.partition)) co_return;
   for (const auto& [key, entry] : candidates.entries) {
     const auto stale = co_await ReadStaleCells(engine, &candidates, key, &entry, keyspace.replicas);
     if (!stale) break;
@@ -282,6 +282,24 @@ const Index* FindIndex(const Table& table, const Restriction& restriction) {
   return nullptr;
 }
 
+bool CanDeleteEntries(Engine& engine, const Keyspace& keyspace, std::string_view partition) {
+  return engine.tables().CountReachable(keyspace.stored_name, partition) >= keyspace.replicas;
+}
+
+std::optional<tables::EntrySource> SourceForSkipping(Engine& engine, const Keyspace& keyspace,
+                                                     std::string_view partition, const Table& table,
+                                                     const Index* index) {
+  if (CanDeleteEntries(engine, keyspace, partition) ||
+      !HasFeature(engine.control().map()->active_version, Feature::kCqlStaleEntries)) {
+    return std::nullopt;
+  }
+  if (index == nullptr) return tables::EntrySource{.table = table.version.id};
+  const Column& column = table.ColumnById(index->column);
+  if (column.is_key()) return std::nullopt;  // its entries have no timestamp
+  return tables::EntrySource{
+      .table = table.version.id, .column = column.id, .is_static = column.is_static()};
+}
+
 tables::Slice EntriesOfRequest(const IndexLookup& lookup, const ReadRequest& request) {
   const bool of_partitions = IsOfPartitions(lookup.filter->restriction->column());
   return {kEntryMark + request.from + (of_partitions ? "" : request.resume.value_or("")),
@@ -295,7 +313,9 @@ Task<Result<ReadReply>> ReadByIndex(Engine* engine, const IndexLookup* lookup,
                          .single = true,
                          .slices = {EntriesOfRequest(*lookup, *request)},
                          .rows_max = static_cast<std::uint32_t>(kEntriesAtOnce.value()),
-                         .now_s = request->now_s};
+                         .now_s = request->now_s,
+                         .entries_of = SourceForSkipping(*engine, *lookup->keyspace, request->from,
+                                                         *lookup->table, lookup->index)};
   EntryBatch batch;
   COT_CO_ASSIGN(ReadReply listed, co_await engine->tables().ReadShard(
                                       lookup->keyspace->stored_name, request->from, &read,

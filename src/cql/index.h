@@ -35,6 +35,14 @@ struct IndexLookup {
 runtime::Task<Result<tables::ReadReply>> ReadByIndex(Engine* engine, const IndexLookup* lookup,
                                                      const tables::ReadRequest* request);
 
+/// Stale entries in the shard of `partition` can be deleted only while all its replicas respond.
+bool CanDeleteEntries(Engine& engine, const Keyspace& keyspace, std::string_view partition);
+/// The ReadRequest::entries_of for that shard. It is set only while stale entries cannot be
+/// deleted, because a read has to get them to delete them. `index` null: they are a view's.
+std::optional<tables::EntrySource> SourceForSkipping(Engine& engine, const Keyspace& keyspace,
+                                                     std::string_view partition, const Table& table,
+                                                     const Index* index);
+
 /// The clustering keys of the entries whose rows `request` asks for.
 tables::Slice EntriesOfRequest(const IndexLookup& lookup, const tables::ReadRequest& request);
 

@@ -17,7 +17,7 @@ constexpr std::uint64_t kChecksPerWrittenEntry = 2;
 constexpr std::uint64_t kCleanIndexFactor = 8;
 /// A step in an empty shard uses credit too.
 constexpr std::uint64_t kEmptyStepCredit = 2;
-constexpr Duration kSweepRestorePoll = 1s;
+constexpr Duration kSweepBlockedPoll = 1s;
 constexpr Knob kSweepCreditMin("cql_index_sweep_credit", 1000, 16);
 
 /// The IDs of the indexes and views whose stale entries can be deleted.
@@ -75,15 +75,17 @@ runtime::Task<Result<runtime::JobStep>> IndexSweeper::Step() {
   const auto is_due = [](const auto& one) { return one.second.credit >= kSweepCreditMin.value(); };
   if (std::ranges::none_of(sweeps_, is_due))
     co_return runtime::JobStep::IdleUntil(due_, Duration::zero());
-  // A keyspace that is being restored keeps its credit, and does not hold up the others.
+  // A keyspace that is being restored or lacks a replica keeps its credit, and does not hold up the
+  // others.
   const auto may_run = [&](const auto& one) {
     if (!is_due(one)) return false;
     const KeyspacePtr owner = engine_.catalog()->Find(one.first.second);
-    return owner == nullptr || !engine_.control().IsBeingRestored(owner->stored_name);
+    return owner == nullptr || (!engine_.control().IsBeingRestored(owner->stored_name) &&
+                                CanDeleteEntries(engine_, *owner, one.second.position.shard));
   };
   auto at = std::find_if(sweeps_.upper_bound(last_), sweeps_.end(), may_run);
   if (at == sweeps_.end()) at = std::ranges::find_if(sweeps_, may_run);
-  if (at == sweeps_.end()) co_return runtime::JobStep::IdleFor(kSweepRestorePoll);
+  if (at == sweeps_.end()) co_return runtime::JobStep::IdleFor(kSweepBlockedPoll);
   last_ = at->first;
   Sweep& sweep = at->second;
   const KeyspacePtr keyspace = engine_.catalog()->Find(last_.second);

@@ -105,9 +105,7 @@ Task<void> DeleteStaleViewEntries(ViewAccess access, std::vector<tables::Row> en
   std::vector<node::TableWrite> writes;
   for (const tables::Row& entry : entries) {
     const auto key = tables::ParseViewEntry(entry.clustering);
-    if (!key ||
-        client.CountReachable(keyspace.stored_name, key->base_partition) < keyspace.replicas)
-      continue;
+    if (!key || !CanDeleteEntries(*access.engine, keyspace, key->base_partition)) continue;
     const auto row = co_await ReadBaseRow(&access, &entry, node::AnyReplicas(keyspace.replicas));
     if (!row) break;
     if (!*row)

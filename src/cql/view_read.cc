@@ -50,7 +50,7 @@ class ViewReader {
     COT_CO_ASSIGN(const std::vector<PartitionRange> shards, ShardsToRead());
     const tables::ReadRequest read = EntryRequest(shards.size());
     if (read.slices.empty()) co_return reply_;
-    const auto list = [&](std::size_t i) { return ListEntries(&read, shards[i]); };
+    const auto list = [&](std::size_t i) { return ListEntries(read, shards[i]); };
     co_await runtime::ForEachAtOnce(&engine.world().executor(), shards.size(), kViewReadsAtOnce,
                                     &list);
     COT_CO_TRY(failure_);
@@ -124,11 +124,13 @@ class ViewReader {
   }
 
   /// It takes several reads if the shard has just been split.
-  Task<void> ListEntries(const tables::ReadRequest* read, PartitionRange range) {
+  Task<void> ListEntries(tables::ReadRequest read, PartitionRange range) {
+    read.entries_of = SourceForSkipping(*access_.engine, *access_.keyspace, range.from,
+                                        *access_.of.base, nullptr);
     while (failure_) {
       std::string end;
       auto listed = co_await access_.engine->tables().ReadShard(access_.keyspace->stored_name,
-                                                                range.from, read, quorums_,
+                                                                range.from, &read, quorums_,
                                                                 access_.engine->Deadline(), &end);
       if (!listed) {
         failure_ = std::unexpected(listed.error());

@@ -12,6 +12,7 @@
 #include "crdt/lww_map.h"
 #include "model/tables/cursor.h"
 #include "model/tables/mutants.h"
+#include "model/tables/stale_entries.h"
 #include "model/tables/store.h"
 #include "storage/nonblocking_read.h"
 
@@ -30,11 +31,12 @@ constexpr Knob kHiddenCellsMin("table_hidden_cells", 256);
 class RowAssembler {
  public:
   RowAssembler(std::string_view clustering, Timestamp deleted, std::span<const ColumnId> dropped,
-               std::uint64_t now_s)
+               std::uint64_t now_s, StaleEntries* stale)
       : row_{.clustering = std::string(clustering)},
         deleted_(deleted),
         dropped_(dropped),
-        now_s_(now_s) {}
+        now_s_(now_s),
+        stale_(stale) {}
 
   const std::string& clustering() const { return row_.clustering; }
   std::size_t bytes() const { return bytes_; }
@@ -57,7 +59,9 @@ class RowAssembler {
       } else if (field.id == kDeletionField) {
         deleted_ = cell->timestamp;
       } else if (cell->IsLive(now_s_)) {
-        AddLive(key, field.id, *cell);
+        // One live cell keeps an entry, so the others need no lookup.
+        if (stale_ == nullptr || live() > 0 || !stale_->IsStale(key, field.id, cell->timestamp))
+          AddLive(key, field.id, *cell);
       } else {
         if (cell->state == CellView::State::kExpiring) {
           expired_s_ = std::max(expired_s_, cell->ends_s);
@@ -111,6 +115,7 @@ class RowAssembler {
   Timestamp deleted_;
   const std::span<const ColumnId> dropped_;
   const std::uint64_t now_s_;
+  StaleEntries* const stale_;
   std::vector<std::pair<ColumnId, Timestamp>> deleted_columns_;
   bool has_elements_ = false;
   std::size_t hidden_ = 0;
@@ -121,10 +126,12 @@ class RowAssembler {
 class Reader {
  public:
   Reader(const storage::Engine& engine, const std::string& shard, const ReadRequest& request,
-         std::span<const ColumnId> dropped, DeadRuns& dead, RangeDeletionCache& range_deletions)
+         std::span<const ColumnId> dropped, DeadRuns& dead, RangeDeletionCache& range_deletions,
+         StaleEntries* stale)
       : shard_(shard),
         dead_(dead),
         range_deletions_(range_deletions),
+        stale_(stale),
         request_(request),
         dropped_(dropped),
         table_(TablePrefix(request.table.id)),
@@ -176,6 +183,8 @@ class Reader {
 
  private:
   bool IsFull() const {
+    if (stale_ != nullptr && (stale_->interrupted() || stale_->steps() >= kReadStepsMax.value()))
+      return true;
     return rows_ >= request_.rows_max || bytes_ >= kReplyBytesMax.value() ||
            cursor_.steps() - skipped_steps_ >= kReadStepsMax.value();
   }
@@ -187,7 +196,7 @@ class Reader {
   /// Reads the row at the cursor, and leaves the cursor at the next one.
   Row ReadRow(const Partition& partition, Timestamp deleted, bool reverse) {
     const RecordKind kind = cursor_.record().kind;
-    RowAssembler row(cursor_.record().clustering, deleted, dropped_, request_.now_s);
+    RowAssembler row(cursor_.record().clustering, deleted, dropped_, request_.now_s, stale_);
     const auto prefix = [&] {
       return KindPrefix(request_.table.id, partition.id, kind) + row.clustering();
     };
@@ -307,6 +316,7 @@ class Reader {
   const std::string& shard_;
   const DeadRuns& dead_;
   RangeDeletionCache& range_deletions_;
+  StaleEntries* const stale_;  // null: it returns stale entries too
   const ReadRequest& request_;
   const std::span<const ColumnId> dropped_;
   const std::string table_;
@@ -328,14 +338,21 @@ class Reader {
 }  // namespace
 
 Result<ReadReply> Store::Read(ShardId id, const ReadRequest& request,
-                              std::span<const ColumnId> dropped) {
+                              std::span<const ColumnId> dropped, const VersionVector* shared) {
   COT_TRY(FlushPending());
   if (!request.single && !request.to.empty() && request.from >= request.to) return ReadReply();
   Shard& shard = shards_.at(id);
-  Reader reader(*engine_, shard.prefix, request, dropped, dead_runs_, range_deletions_);
+  std::optional<StaleEntries> stale;
+  if (request.entries_of && shared != nullptr && shared->Covers(shard.superseding))
+    stale.emplace(*engine_, shard.prefix, *request.entries_of, *shared, shard.superseding);
+  DeadRuns& runs = stale ? stale_runs_ : dead_runs_;
+  Reader reader(*engine_, shard.prefix, request, dropped, runs, range_deletions_,
+                stale ? &*stale : nullptr);
   Result<ReadReply> reply = reader.Run();
+  if (reply && stale && stale->interrupted() && storage::CacheMissed())
+    storage::ReadAttempts::Current()->ForgiveMiss();
   COT_ASSERT(!reply || !request.single || reply->partitions.size() <= 1);
-  dead_runs_.Add(reader.TakeDeadRuns());
+  runs.Add(reader.TakeDeadRuns());
   for (const std::string& partition : reader.partitions_to_cache()) {
     if (reply) CacheRangeDeletions(shard, partition, SIZE_MAX);
   }

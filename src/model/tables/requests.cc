@@ -8,6 +8,7 @@ namespace {
 constexpr std::uint64_t kSingleFlag = 1;
 /// Only sent for a shard that is being split, which needs format version 11.
 constexpr std::uint64_t kSalvageFlag = 2;
+constexpr std::uint64_t kEntriesFlag = 4;
 
 void PutOptional(std::string& out, const std::optional<std::string>& bytes) {
   PutVarint(out, bytes.has_value());
@@ -24,6 +25,19 @@ void PutVersion(std::string& out, const TableVersion& table) {
 }
 
 TableVersion GetVersion(VarintReader& in) { return {in.Varint(), in.Varint()}; }
+
+void PutEntrySource(std::string& out, const EntrySource& source) {
+  PutVarint(out, source.table);
+  PutVarint(out, source.column.has_value());
+  if (source.column) PutVarint(out, *source.column);
+  PutVarint(out, source.is_static);
+}
+
+EntrySource GetEntrySource(VarintReader& in) {
+  return {.table = in.Varint(),
+          .column = in.Flag() ? std::optional(in.Varint32()) : std::nullopt,
+          .is_static = in.Flag()};
+}
 
 void PutCell(std::string& out, const Cell& cell) {
   PutVarint(out, cell.column);
@@ -112,7 +126,8 @@ void Put(std::string& out, const ReadRequest& request) {
   PutVersion(out, request.table);
   PutLengthPrefixed(out, request.from);
   PutLengthPrefixed(out, request.to);
-  PutVarint(out, (request.single ? kSingleFlag : 0) | (request.salvage ? kSalvageFlag : 0));
+  PutVarint(out, (request.single ? kSingleFlag : 0) | (request.salvage ? kSalvageFlag : 0) |
+                     (request.entries_of ? kEntriesFlag : 0));
   PutList(out, request.slices, [&](const Slice& slice) {
     PutLengthPrefixed(out, slice.begin);
     PutLengthPrefixed(out, slice.end);
@@ -122,6 +137,7 @@ void Put(std::string& out, const ReadRequest& request) {
   PutVarint(out, request.rows_max);
   PutVarint(out, request.partition_rows_max);
   PutVarint(out, request.now_s);
+  if (request.entries_of) PutEntrySource(out, *request.entries_of);
 }
 
 ReadRequest GetReadRequest(VarintReader& in) {
@@ -129,17 +145,19 @@ ReadRequest GetReadRequest(VarintReader& in) {
   std::string from = in.Bytes();
   std::string to = in.Bytes();
   const std::uint64_t flags = in.Varint();
-  return {.table = table,
-          .from = std::move(from),
-          .to = std::move(to),
-          .single = (flags & kSingleFlag) != 0,
-          .slices = in.List([&] { return Slice{in.Bytes(), in.Bytes()}; }),
-          .reverse = in.Flag(),
-          .resume = GetOptional(in),
-          .rows_max = in.Varint32(),
-          .partition_rows_max = in.Varint32(),
-          .now_s = in.Varint(),
-          .salvage = (flags & kSalvageFlag) != 0};
+  return {
+      .table = table,
+      .from = std::move(from),
+      .to = std::move(to),
+      .single = (flags & kSingleFlag) != 0,
+      .slices = in.List([&] { return Slice{in.Bytes(), in.Bytes()}; }),
+      .reverse = in.Flag(),
+      .resume = GetOptional(in),
+      .rows_max = in.Varint32(),
+      .partition_rows_max = in.Varint32(),
+      .now_s = in.Varint(),
+      .salvage = (flags & kSalvageFlag) != 0,
+      .entries_of = (flags & kEntriesFlag) != 0 ? std::optional(GetEntrySource(in)) : std::nullopt};
 }
 
 void Put(std::string& out, const ReadReply& reply) {

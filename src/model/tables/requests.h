@@ -40,6 +40,13 @@ struct WriteRequest {
   std::size_t Bytes() const;
 };
 
+/// The cells from which the entries of a view or index have their timestamps.
+struct EntrySource {
+  TableId table = 0;
+  std::optional<ColumnId> column{};  ///< of an index; a view's entries name their columns
+  bool is_static = false;
+};
+
 struct ReadRequest {
   TableVersion table;
   /// The partitions whose IDs are in [from, to); `to` "": to the end. With `single`, only `from`.
@@ -55,6 +62,8 @@ struct ReadRequest {
   std::uint64_t now_s = 0;  ///< what has expired by then is left out
   /// For `coterie recover`: a replica that has stopped serving for a split responds too.
   bool salvage = false;
+  /// For a read of entries, from version 12 on: the replica may leave out those that are stale.
+  std::optional<EntrySource> entries_of{};
 };
 
 struct Cell {

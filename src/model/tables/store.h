@@ -60,8 +60,10 @@ class Store final : public leaderless::ShardStore {
   /// Returns about a mebibyte at most, and looks at a bounded number of records, so a reply may
   /// have fewer rows than there are. It leaves out the `dropped` columns. Error kTooLarge: the live
   /// cells of one row exceed kRowBytesMax.
+  /// ReadRequest::entries_of needs `shared`: the mutations that every replica of the read has.
   Result<ReadReply> Read(ShardId id, const ReadRequest& request,
-                         std::span<const ColumnId> dropped = {});
+                         std::span<const ColumnId> dropped = {},
+                         const VersionVector* shared = nullptr);
   static constexpr std::size_t kRowBytesMax = 28u << 20;
   /// Removes the partitions from the token bound `end` on, after a split. Their index entries are
   /// left to the next sweep. Errors: kCorruptState, kIo.
@@ -105,6 +107,7 @@ class Store final : public leaderless::ShardStore {
     std::uint64_t due_s = UINT64_MAX;  // when a sweep will find something
     bool changed = false;              // the above differ from the engine's
 
+    VersionVector superseding;  // the mutations that stale_runs_ rests on
     std::optional<Pass> pass;
     std::uint64_t rest_until_s = 0;
     // A pass also begins when half of what the last one found has been written since.
@@ -164,6 +167,7 @@ class Store final : public leaderless::ShardStore {
   storage::Batch pending_;  // given to the engine before any read
   std::array<MergeCount, 4096> merge_counts_{};
   DeadRuns dead_runs_;
+  DeadRuns stale_runs_;  // in their place, for reads that also pass stale entries
   RangeDeletionCache range_deletions_;
   std::uint64_t swept_records_ = 0;
 };

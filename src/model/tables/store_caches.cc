@@ -44,10 +44,11 @@ void Store::UpdateCaches(const Shard& shard, std::string_view key, std::string_v
     range_deletions_.Add(shard.prefix + std::string(PartitionPrefixOf(key, *record)),
                          DeletedSlice(*record), TimestampOfRecord(fields).value_or(kNoTimestamp));
   }
-  if (dead_runs_.empty() || COT_TABLES_MUTANT(kKeepDeadRun)) return;
+  if ((dead_runs_.empty() && stale_runs_.empty()) || COT_TABLES_MUTANT(kKeepDeadRun)) return;
   const auto revive = [&](std::string_view revived) {
     const std::string after = shard.prefix + std::string(revived) + '\0';
-    dead_runs_.Remove(std::string_view(after).substr(0, after.size() - 1), after);
+    for (DeadRuns* const runs : {&dead_runs_, &stale_runs_})
+      runs->Remove(std::string_view(after).substr(0, after.size() - 1), after);
   };
   revive(key);
   // The row's record has the deletions that may hide the element.
@@ -57,6 +58,7 @@ void Store::UpdateCaches(const Shard& shard, std::string_view key, std::string_v
 void Store::ForgetPartition(const Shard& shard, std::string_view partition) {
   const std::string prefix = shard.prefix + std::string(partition);
   dead_runs_.Remove(prefix, PrefixEnd(prefix));
+  stale_runs_.Remove(prefix, PrefixEnd(prefix));
   range_deletions_.Forget(prefix);
 }
 

@@ -15,6 +15,7 @@
 #include "base/random.h"
 #include "model/cells/testing/map_engine.h"
 #include "model/tables/row_writer.h"
+#include "model/tables/token.h"
 
 namespace coterie::tables {
 namespace {
@@ -419,6 +420,109 @@ TEST(TableStore, DeletedRowsCostOneRead) {
     replica.Write(again);
     EXPECT_LT(StepsOfRead(replica, request, 1), 10);
   }
+}
+
+constexpr TableId kTestView = 2;
+
+std::string TestEntryOf(const std::string& partition, std::string_view row) {
+  return EncodeViewEntry({.partition = partition,
+                          .clustering = row,
+                          .base_partition = partition,
+                          .base_clustering = row});
+}
+
+/// Sets a cell in the table, in the view's entry, or in both.
+WriteRequest SetInTables(std::initializer_list<TableId> tables, int row, Timestamp time) {
+  WriteRequest request;
+  const std::string partition = PartitionNamed('p'), name = std::to_string(10'000 + row);
+  for (const TableId table : tables) {
+    if (table == kTestTable) RowWriter(request, table, partition, name).Set(0, "v", {time});
+    if (table == kTestView)
+      RowWriter(request, table, PartitionId(kIndexToken, ""), TestEntryOf(partition, name))
+          .Set(0, "", {time});
+  }
+  return request;
+}
+
+std::set<std::string> UnskippedEntries(TableReplica& replica, const VersionVector& shared,
+                                       bool reverse = false) {
+  ReadRequest request{.table = {kTestView},
+                      .from = PartitionId(kIndexToken, ""),
+                      .single = true,
+                      .reverse = reverse,
+                      .entries_of = EntrySource{.table = kTestTable}};
+  std::set<std::string> entries;
+  do {
+    ReadReply reply = replica.store.Read(kTablesShard, request, {}, &shared).value();
+    reply.partitions.resize(1);
+    for (const Row& row : reply.partitions.front().rows) entries.insert(row.clustering);
+    request.resume = reply.partitions.front().resume;
+  } while (request.resume);
+  return entries;
+}
+
+TEST(TableStore, StaleEntriesCostOneRead) {
+  for (const bool reverse : {false, true}) {
+    TableReplica replica;
+    const VersionVector& applied = replica.store.Applied(kTablesShard);
+    for (int i = 0; i < 2000; ++i) replica.Write(SetInTables({kTestTable, kTestView}, i, 1));
+    for (int i = 0; i < 1000; ++i) replica.Write(SetInTables({kTestTable}, i, 2));
+    DeletePrefix(replica, "11");
+    EXPECT_EQ(UnskippedEntries(replica, applied, reverse).size(), 0);
+    replica.Write(SetInTables({kTestTable, kTestView}, 500, 3));
+    const int before = replica.engine.steps + replica.engine.gets;
+    EXPECT_EQ(UnskippedEntries(replica, applied, reverse).size(), 1);
+    EXPECT_LT(replica.engine.steps + replica.engine.gets - before, 20);
+    EXPECT_EQ(replica.Lines({.table = {kTestView}}).size(), 2000) << "a cleanup finds them all";
+  }
+}
+
+TEST(TableStore, AnEntryThatComesBeforeItsRowIsNotStale) {
+  TableReplica replica;
+  replica.Write(SetInTables({kTestTable}, 0, 1));
+  for (const int row : {0, 1}) replica.Write(SetInTables({kTestView}, row, 2));
+  EXPECT_EQ(UnskippedEntries(replica, replica.store.Applied(kTablesShard)).size(), 2);
+}
+
+// Otherwise a later read of another quorum could show the rows again.
+TEST(TableStore, OnlyWritesThatTheQuorumHasMakeEntriesStale) {
+  TableReplica replica;
+  for (int i = 0; i < 100; ++i) replica.Write(SetInTables({kTestTable, kTestView}, i, 1));
+  const VersionVector shared = replica.store.Applied(kTablesShard);
+  replica.Write(DeleteAllRows());
+  EXPECT_EQ(UnskippedEntries(replica, shared).size(), 100);
+  EXPECT_EQ(UnskippedEntries(replica, replica.store.Applied(kTablesShard)).size(), 0);
+  EXPECT_EQ(UnskippedEntries(replica, shared).size(), 100);
+}
+
+WriteRequest DrawWithEntry(NaiveTable& model, Random& random, Timestamp oldest) {
+  WriteRequest request = model.Draw(random, oldest, kStartSeconds);
+  const NaiveTable::Write& write = model.writes.back();
+  if (write.kind == NaiveTable::Kind::kValue) {
+    RowWriter entry(request, kTestView, PartitionId(kIndexToken, ""),
+                    TestEntryOf(PartitionNamed(write.partition), {&write.row, 1}));
+    if (write.cell.empty()) entry.SetMarker(write.time);
+    if (write.cell == "0") entry.Set(0, "", write.time);
+    if (write.cell.size() == 2) entry.SetElement(1, write.cell.substr(1), "", write.time);
+  }
+  return request;
+}
+
+TEST(TableStore, SkipsExactlyTheEntriesOfDeadRows) {
+  for (knob_seed = 1; knob_seed <= 10 && !HasFailure(); ++knob_seed) {
+    Random random(knob_seed);
+    TableReplica replica;
+    NaiveTable model;
+    for (int i = 0; i < 200; ++i) {
+      replica.Write(DrawWithEntry(model, random, i / 10));
+      std::set<std::string> expected;
+      for (const std::string& line : replica.Lines())
+        expected.insert(TestEntryOf(PartitionNamed(line[0]), line.substr(1, 1)));
+      EXPECT_EQ(UnskippedEntries(replica, replica.store.Applied(kTablesShard), random.Chance(0.5)),
+                expected);
+    }
+  }
+  knob_seed = 0;
 }
 
 TEST(TableStore, ADeletedRowAmongDeadOnesHidesALateElement) {

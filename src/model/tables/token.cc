@@ -97,6 +97,17 @@ std::optional<ViewEntryKey> ParseViewEntry(std::string_view clustering) {
   return key.base_partition.empty() ? std::nullopt : std::optional(key);
 }
 
+std::optional<std::pair<std::string_view, std::string_view>> RowOfEntry(
+    std::string_view clustering) {
+  if (const auto key = ParseViewEntry(clustering))
+    return std::pair(key->base_partition, key->base_clustering);
+  if (!clustering.starts_with(kIndexEntryMark)) return std::nullopt;
+  clustering.remove_prefix(1);
+  const std::string_view partition = TakePartitionId(clustering);
+  if (partition.empty()) return std::nullopt;
+  return std::pair(partition, clustering);
+}
+
 bool IsIndexEntry(const RecordKey& record) { return TargetOfEntry(record).has_value(); }
 
 std::optional<std::string_view> OwnerOf(const RecordKey& record) {

@@ -4,6 +4,7 @@
 #include <optional>
 #include <string>
 #include <string_view>
+#include <utility>
 
 #include "model/tables/keys.h"
 
@@ -28,6 +29,11 @@ struct ViewEntryKey {
 std::string EncodeViewEntry(const ViewEntryKey& key);
 /// nullopt: it is of no entry. Total on any input.
 std::optional<ViewEntryKey> ParseViewEntry(std::string_view clustering);
+
+/// The partition and the clustering key of the row that an entry of a view or index stands for.
+/// nullopt: `clustering` is of no entry.
+std::optional<std::pair<std::string_view, std::string_view>> RowOfEntry(
+    std::string_view clustering);
 
 /// As Cassandra's Murmur3Partitioner.
 std::int64_t TokenOf(std::string_view partition_key);

@@ -213,6 +213,17 @@ Task<Status> TableService::WriteBack(QuorumRead* read, VersionVector shown,
   co_return Ok();
 }
 
+// Leaving an entry out shows the write that made it stale, and WriteBack does not cover that row.
+VersionVector TableService::SharedWith(const QuorumRead& read, std::span<const NodeId> nodes,
+                                       VersionVector applied) {
+  for (const NodeId node : nodes) {
+    const Witness& witness = *std::ranges::find(read.witnesses, node, &Witness::node);
+    if (witness.behind) return {};
+    applied.Meet(witness.has);
+  }
+  return applied;
+}
+
 Task<Result<tables::ReadReply>> TableService::Read(ShardId shard,
                                                    const tables::ReadRequest* request,
                                                    const Quorums* quorums, Instant deadline) {
@@ -240,6 +251,10 @@ Task<Result<tables::ReadReply>> TableService::Read(ShardId shard,
     COT_ASSIGN(const Slot* const slot, Coordinating(shard, versions, request->salvage));
     if (has_ended()) return Fail(ErrorCode::kNotReplica, "the shard was split");
     if (!agreed.empty()) shown = slot->tracker.applied();
+    if (request->entries_of) {
+      const VersionVector shared = SharedWith(read, agreed, slot->tracker.applied());
+      return state_.tables.Read(shard, *request, {}, &shared);
+    }
     const placement::ClusterMapPtr map = state_.host.control.map();
     const placement::TableSchema& schema = SchemaOf(*slot, *map);
     const auto table = schema.tables.find(request->table.id);

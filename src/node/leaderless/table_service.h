@@ -59,6 +59,9 @@ class TableService final : public TableReplicas {
                           std::uint32_t replicas, TableWriteReply& reply);
   Task<Status> Exchange(QuorumRead* read, NodeId node);
   Task<Status> WriteBack(QuorumRead* read, VersionVector shown, std::vector<NodeId> nodes);
+  /// The mutations of `applied` that these witnesses have too.
+  static VersionVector SharedWith(const QuorumRead& read, std::span<const NodeId> nodes,
+                                  VersionVector applied);
   Task<Status> AwaitSchema(ShardId shard, std::uint64_t revision, Instant deadline);
   Result<bool> Sweep(ShardId shard);
 
