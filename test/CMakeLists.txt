@@ -192,6 +192,7 @@ coterie_cluster_test(redis_cache_long protocols/redis/e2e_redis_cache.py ENVIRON
 coterie_cluster_test(redis_removal_long protocols/redis/e2e_redis_removal.py ENVIRONMENT SEED=2 ROUNDS=40)
 coterie_cluster_test(redis_thresholds_long protocols/redis/e2e_redis_thresholds.py ARGS drawn ENVIRONMENT SEEDS=10)
 coterie_cluster_test(redis_bulk_long protocols/redis/e2e_redis_bulk.py ENVIRONMENT MEMBERS=1000000)
+coterie_cluster_test(redis_patches_long protocols/redis/e2e_redis_patches.py ENVIRONMENT KEYS=70000)
 coterie_cluster_test(redis_large_long protocols/redis/e2e_redis_large.py ENVIRONMENT MEMBERS=1000000 JOBS=100000 PACKAGES redis_software)
 coterie_cluster_test(redis_cluster_clients_long protocols/redis/redis_cluster_clients.py PACKAGES redis_cluster_clients)
 coterie_cluster_test(redis_level_off_long protocols/redis/redis_level_off.py ENVIRONMENT LOAD_SECONDS=600 TIMEOUT 1800)

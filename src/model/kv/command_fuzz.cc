@@ -10,6 +10,7 @@
 #include "model/kv/clear.h"
 #include "model/kv/minitransaction.h"
 #include "model/kv/redis_model.h"
+#include "model/kv/staged_txn.h"
 #include "model/kv/test_support.h"
 
 // Any bytes as commands of the log: applying them never fails (but for a later version's), since
@@ -35,6 +36,12 @@ void CheckPut(std::string_view bytes) {
 
 /// Whether it says what was there before: its proposer has looked, and is believed.
 bool Claims(std::string_view bytes) {
+  std::string_view parts = DecodeStaged(bytes).value_or(StagedCommand()).parts;
+  while (auto items = GetLengthPrefixed(parts)) {
+    while (const auto item = NextItem(*items)) {
+      if (item->fate == MiniItem::kSpliced) return true;
+    }
+  }
   if (const auto clear = DecodeClear(bytes)) bytes = clear->minitransaction;
   const auto transaction = DecodeMinitransaction(bytes);
   std::string_view rest =

@@ -15,7 +15,7 @@ namespace coterie::kv {
 
 /// One key of it.
 struct MiniItem {
-  /// kSpliced is only for effects, from version 12 on.
+  /// kSpliced is only for effects and staged transactions, from version 12 on.
   enum Fate : std::uint8_t { kKept, kPut, kDeleted, kSpliced };
 
   std::string_view key;

@@ -229,12 +229,22 @@ class DrawnRedisLog {
     StagedTxnBuilder builder(id);
     // Deletions of absent records in between spread the writes over several parts.
     std::uint64_t padding = 0;
-    for (const auto& [key, value] : writes) {
-      builder.Write(key, value);
+    const bool overtaken = random_.Chance(0.5);
+    for (auto& [key, value] : writes) {
+      // The base may be a key that an earlier part changes or deletes.
+      const auto base = At(revision()).find(random_.Chance(0.5) ? key : Key());
+      if (!overtaken && value && base != At(revision()).end()) {
+        const std::string splices = Splice(*value = base->second);
+        builder.WritePatch(
+            key, EncodePatch({.base = base->first == key ? "" : base->first, .splices = splices}),
+            value->size());
+      } else {
+        builder.Write(key, value);
+      }
       for (int i = 0; i < 20; ++i) builder.Write("p" + std::to_string(++padding), std::nullopt);
     }
     for (std::string& stage : builder.TakeStages()) entries.push_back({std::move(stage), true});
-    if (random_.Chance(0.5)) ApplyEffects(SomeWrites(5));
+    if (overtaken) ApplyEffects(SomeWrites(5));
     std::string commit = builder.Commit(0, /*then_only=*/false);
     AppendOptions(commit, {.stored = true});
     entries.push_back({std::move(commit), true});

@@ -73,7 +73,9 @@ bool StageParts(Writer& writer, const StagedCommand& stage, Term term) {
     parts.push_back(*items);
     while (!items->empty()) {
       const auto item = NextItem(*items);
-      if (!item || item->fate == MiniItem::kSpliced) return false;
+      if (!item) return false;
+      if (item->fate != MiniItem::kSpliced) continue;
+      if (!writer.state().redis_model() || !DecodePatch(item->value)) return false;
     }
   }
   if (stage.part == 0) {
@@ -115,6 +117,21 @@ Status LearnDeadRange(Writer& writer, std::string_view first, std::string_view l
   return writer.history().Scan(first, std::string(last) + '\0', writer.next(), until_live, stop);
 }
 
+/// The base is read at the store's revision, which no part changes. So neither the order of the
+/// items nor a restart between two parts affects the result.
+Status PutPatched(Writer& writer, const MiniItem& item, const Head& old) {
+  const Patch patch = DecodePatch(item.value).value_or(Patch());
+  const std::string_view key = patch.base.empty() ? item.key : patch.base;
+  COT_ASSIGN(const Head head, writer.history().At(key, writer.state().meta.revision));
+  COT_ASSIGN(auto base, writer.history().VersionAt(key, head.mod));
+  if (!head.live() || !base || !SplicesFit(patch.splices, base->value.size())) {
+    return Fail(ErrorCode::kCorruptState, "kv: a staged patch does not fit its record");
+  }
+  ApplySplices(patch.splices, base->value);
+  writer.Put(item.key, base->value, old, 0);
+  return Ok();
+}
+
 /// Checks or writes the next part, and ends the transaction if that decides it.
 Status ApplyPart(Writer& writer) {
   StoreState& state = writer.state();
@@ -132,6 +149,7 @@ Status ApplyPart(Writer& writer) {
       return Ok();
     }
     if (item->fate == MiniItem::kPut) writer.Put(item->key, item->value, old, 0);
+    if (item->fate == MiniItem::kSpliced) COT_TRY(PutPatched(writer, *item, old));
     if (item->fate != MiniItem::kDeleted || !old.live()) continue;
     writer.Delete(item->key, old);
     deleted.push_back(item->key);
@@ -178,6 +196,19 @@ std::optional<StagedCommand> DecodeStaged(std::string_view command) {
                        .parts = *in};
 }
 
+std::string EncodePatch(const Patch& patch) {
+  std::string bytes;
+  PutLengthPrefixed(bytes, patch.base);
+  bytes += patch.splices;
+  return bytes;
+}
+
+std::optional<Patch> DecodePatch(std::string_view bytes) {
+  const auto base = GetLengthPrefixed(bytes);
+  if (!base) return std::nullopt;
+  return Patch{.base = *base, .splices = bytes};
+}
+
 std::optional<StagedTxn> ParseStagedTxn(std::string_view bytes) {
   const auto numbers = GetVarints<8>(bytes);
   if (!numbers || !bytes.empty()) return std::nullopt;
@@ -210,18 +241,28 @@ void StagedTxnBuilder::Compare(std::string_view key, Revision revision) {
 }
 
 void StagedTxnBuilder::Write(std::string_view key, std::optional<std::string_view> value) {
-  if (!compare_parts_) {
-    EndPart();
-    compare_parts_ = part_count_;
-  }
+  BeginWrites();
   Add({.key = key,
        .fate = value ? MiniItem::kPut : MiniItem::kDeleted,
        .value = value.value_or(std::string_view())});
 }
 
+void StagedTxnBuilder::WritePatch(std::string_view key, std::string_view patch,
+                                  std::size_t value_bytes) {
+  BeginWrites();
+  patched_bytes_ += value_bytes;
+  Add({.key = key, .fate = MiniItem::kSpliced, .value = patch});
+}
+
+void StagedTxnBuilder::BeginWrites() {
+  if (compare_parts_) return;
+  EndPart();
+  compare_parts_ = part_count_;
+}
+
 void StagedTxnBuilder::Add(const MiniItem& item) {
   AppendItem(items_, item);
-  if (++item_count_ == kPartItemsMax || items_.size() >= kPartBytesMax) EndPart();
+  if (++item_count_ == kPartItemsMax || items_.size() + patched_bytes_ >= kPartBytesMax) EndPart();
 }
 
 void StagedTxnBuilder::EndPart() {
@@ -229,6 +270,7 @@ void StagedTxnBuilder::EndPart() {
   PutLengthPrefixed(parts_, items_);
   items_.clear();
   item_count_ = 0;
+  patched_bytes_ = 0;
   ++part_count_;
   if (parts_.size() >= kStageBytesMax) EndStage();
 }

@@ -37,6 +37,16 @@ std::string EncodeStaged(const StagedCommand& staged);
 /// nullopt: the command is another. Views are into `command`.
 std::optional<StagedCommand> DecodeStaged(std::string_view command);
 
+/// The value of a staged kSpliced item, in the Redis model from version 12 on.
+struct Patch {
+  /// The key whose value before the transaction is spliced; empty: the item's own.
+  std::string_view base;
+  std::string_view splices;
+};
+std::string EncodePatch(const Patch& patch);
+/// nullopt: it is malformed. Views are into `bytes`.
+std::optional<Patch> DecodePatch(std::string_view bytes);
+
 /// Cuts items into parts and stage commands.
 class StagedTxnBuilder {
  public:
@@ -46,6 +56,9 @@ class StagedTxnBuilder {
   void Compare(std::string_view key, Revision revision);
   /// `value` nullopt: a deletion. Requires: each key once.
   void Write(std::string_view key, std::optional<std::string_view> value);
+  /// Write, of the `value_bytes` that an encoded Patch gives. Requires: it fits its base, which is
+  /// compared.
+  void WritePatch(std::string_view key, std::string_view patch, std::size_t value_bytes);
   /// The stage commands, in order.
   std::vector<std::string> TakeStages();
   /// Requires: after TakeStages.
@@ -53,13 +66,15 @@ class StagedTxnBuilder {
 
  private:
   void Add(const MiniItem& item);
+  void BeginWrites();
   void EndPart();
   void EndStage();
 
   const std::uint64_t id_;
   std::string items_;  // of the open part
   std::size_t item_count_ = 0;
-  std::string parts_;  // of the open stage command
+  std::size_t patched_bytes_ = 0;  // that its patches give
+  std::string parts_;              // of the open stage command
   std::uint64_t part_count_ = 0;
   std::uint64_t staged_parts_ = 0;
   std::optional<std::uint64_t> compare_parts_;

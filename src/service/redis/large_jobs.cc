@@ -39,7 +39,7 @@ bool HasLargeRequest(const Job& job) {
 /// The transaction as one minitransaction. nullopt: it has to be staged.
 std::optional<std::string> EncodeUnstaged(KvTransaction& kv, const Job& job,
                                           const std::string& reply) {
-  if (!kv.records().redis_model() || kv.revisions_recur ||
+  if (!kv.records().redis_model() || kv.revisions_recur || kv.has_patches() ||
       kv.operations() > kUnstagedOperationsMax.value() || kv.bytes() > kTransactionBytesMax) {
     return std::nullopt;
   }
@@ -77,6 +77,7 @@ struct RaftJobs::LargeAttempt {
     owner.Prepare(*objects, store);
     KvTransaction& kv = objects->kv();
     kv.may_be_mini = false;
+    kv.may_patch = objects->packs;
     records.reader = &kv;
     objects->sliced = &run.emplace(owner.world_, kv);
     objects->fresh = true;

@@ -3,7 +3,9 @@
 #include <gtest/gtest.h>
 
 #include <algorithm>
+#include <array>
 #include <deque>
+#include <numeric>
 #include <set>
 #include <string>
 
@@ -74,6 +76,30 @@ class Packs : public OrderedTest {
       Do(fmt::format("LTRIM l {} {}", front ? index : 0, front ? -1 : index));
       front ? model.erase(model.begin(), at) : model.erase(at + 1, model.end());
     }
+  }
+
+  /// The number of patches in each staged part that was proposed.
+  std::vector<int> ProposedPatches() {
+    std::vector<int> patches;
+    for (const std::string& command : node.proposed) {
+      std::string_view parts = kv::DecodeStaged(command).value_or(kv::StagedCommand()).parts;
+      while (auto items = GetLengthPrefixed(parts)) {
+        int& count = patches.emplace_back();
+        while (const auto item = kv::NextItem(*items))
+          count += item->fate == kv::MiniItem::kSpliced ? 1 : 0;
+      }
+    }
+    return patches;
+  }
+  /// Runs the lines as one large transaction.
+  std::string DoLarge(const std::vector<std::string>& lines) {
+    node.proposed.clear();
+    Do("MULTI");
+    Do("EVAL 'for i = 1, 3000000 do end' 0");
+    for (const std::string& line : lines) Do(line);
+    Begin(*self, {"EXEC"});
+    for (int i = 0; i < 10'000 && !self->reply; ++i) world.executor().Advance(Duration(1us));
+    return ReplyText::Of(self->reply.value_or(""));
   }
 
  private:
@@ -154,6 +180,88 @@ TEST_F(Packs, ALargeTransactionKeepsOnlyRecentPacks) {
   }
   EXPECT_EQ(objects.Get("h0", "new"), "v");
   EXPECT_LT(objects.kv().charged_bytes(), kKeys * 400U);
+}
+
+TEST_F(Packs, ALargeTransactionLogsOnlyTheChangedElements) {
+  constexpr int kKeys = 1000;
+  Repeat(kKeys, "HSET h{0} a 1 z 1 filler " + std::string(4000, 'x'));
+  std::vector<std::string> lines;
+  lines.reserve(kKeys);
+  for (int i = 0; i < kKeys; ++i) lines.push_back(fmt::format("HSET h{} a 2 z 2", i));
+  DoLarge(lines);
+  std::size_t bytes = 0;
+  for (const std::string& command : node.proposed) bytes += command.size();
+  EXPECT_LT(bytes, ordered::kTransactionBytesMax + (std::size_t{100} * kKeys));
+  const std::vector<int> patches = ProposedPatches();
+  ASSERT_FALSE(patches.empty());
+  EXPECT_LE(std::ranges::max(patches), 66) << "a replica builds 256 KiB at a time";
+  for (int i = 0; i < kKeys; ++i) ASSERT_EQ(Do(fmt::format("HMGET h{} a z", i)), R"(["2" "2"])");
+}
+
+// {0} and {1} are keys, {2} is a small number, and {3} grows with each command.
+constexpr std::array kPackedWrites = {"HSET h{0} f{2} v{3}",
+                                      "SADD s{0} member{2}",
+                                      "ZADD z{0} {3} m{2}",
+                                      "RPUSH l{0} e{2} e{3}",
+                                      "XADD x{0} {3}-1 f v",
+                                      "HDEL h{0} f{2}",
+                                      "SMOVE s{0} s{1} member{2}",
+                                      "ZPOPMIN z{0}",
+                                      "LMOVE l{0} l{1} LEFT RIGHT",
+                                      "LSET l{0} {2} longer{3}",
+                                      "LINSERT l{0} BEFORE e{2} i{3}",
+                                      "LREM l{0} 1 e{2}",
+                                      "LTRIM l{0} 1 -2",
+                                      "XTRIM x{0} MAXLEN 1{2}",
+                                      "RENAMENX h{0} h{1}",
+                                      "RENAME z{0} z{1}",
+                                      "RENAME l{0} l{1}",
+                                      "COPY x{0} x{1} REPLACE",
+                                      "COPY h{0} h{1}",
+                                      "HEXPIRE h{0} 100 FIELDS 1 f{2}",
+                                      "EXPIRE s{0} 100",
+                                      "DEL h{0}"};
+constexpr std::array kPackedReads = {"HGETALL h{0}", "SMEMBERS s{0}", "ZRANGE z{0} 0 -1 WITHSCORES",
+                                     "LRANGE l{0} 0 -1", "XRANGE x{0} - +"};
+constexpr std::uint64_t kPackedKeys = 6;
+
+/// Commands on the keys of one `family`. The first 200 only add elements.
+std::vector<std::string> DrawPackedCommands(char family, int from, int to) {
+  Random random(knob_seed + static_cast<std::uint64_t>(from));
+  std::vector<std::string> lines;
+  for (int i = from; i < to; ++i) {
+    const char* const line =
+        random.Chance(0.15) ? kPackedReads.at(random.Below(kPackedReads.size()))
+                            : kPackedWrites.at(random.Below(i < 200 ? 5 : kPackedWrites.size()));
+    const auto key = [&] { return family + std::to_string(random.Below(kPackedKeys)); };
+    lines.push_back(fmt::format(fmt::runtime(line), key(), key(), random.Below(10), i));
+  }
+  return lines;
+}
+
+TEST_F(Packs, PatchesGiveWhatSingleCommandsDo) {
+  int patches = 0;
+  for (knob_seed = 1; knob_seed <= 12; ++knob_seed) {
+    for (const auto& [from, to] : {std::pair(1, 200), {200, 300}, {300, 400}}) {
+      std::string expected = "[(nil)";
+      for (const std::string& line : DrawPackedCommands('a', from, to)) expected += " " + Do(line);
+      ASSERT_EQ(DoLarge(DrawPackedCommands('b', from, to)), expected + "]") << knob_seed;
+      const std::vector<int> proposed = ProposedPatches();
+      patches += std::reduce(proposed.begin(), proposed.end());
+      ASSERT_EQ(Audit(), "") << knob_seed;
+      if (from == 300) world.wall_ms += 200'000;
+      for (std::uint64_t i = 0; i < kPackedKeys * kPackedReads.size(); ++i) {
+        const auto read = [&](char family) {
+          return Do(fmt::format(fmt::runtime(kPackedReads.at(i / kPackedKeys)),
+                                family + std::to_string(i % kPackedKeys)));
+        };
+        ASSERT_EQ(read('b'), read('a')) << knob_seed << " " << i;
+      }
+    }
+    ASSERT_EQ(Audit(), "") << knob_seed;
+    Do("FLUSHDB");
+  }
+  EXPECT_GT(patches, 100);
 }
 
 TEST_F(Packs, AFieldDeadlineUnpacksItsHash) {

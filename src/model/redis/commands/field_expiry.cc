@@ -11,6 +11,7 @@
 #include "base/knob.h"
 #include "model/redis/commands/mutants.h"
 #include "model/redis/commands/objects.h"
+#include "model/redis/commands/pack_chunks.h"
 #include "model/redis/rdb/value.h"
 #include "model/redis/reply/text.h"
 #include "model/redis/types/commands.h"
@@ -39,7 +40,8 @@ void Objects::SetFieldExpiry(std::string_view key, std::string_view field, std::
   if (!EraseDeadline(key, field) && at_ms == 0) return;
   Touch(key, object);
   if (at_ms != 0) {
-    RecordsOf(key).LeaveKeyRecord();  // so that a step of expiry writes few bytes for each field
+    // So that a step of expiry writes few bytes for each field.
+    if (!KeepsPacked(kv_, object)) RecordsOf(key).LeaveKeyRecord();
     kv_.Put(DeadlineRecord(object.identity, field), EncodePosition(at_ms));
     kv_.Put(DueRecord(object.identity, at_ms, field), "");
   }
@@ -85,6 +87,7 @@ void Objects::RemoveDueFields(const std::string& key, Object& object) {
   const std::vector<std::string_view> fields(removed.begin(), removed.end());
   if (object.count < count) TellFieldsExpired(*this, key, fields, object.count <= 0);
   if (object.count < count || object.fields_due_ms != due_ms) {
+    expired_bytes_ += object.pack.size();
     WriteHeader(key, object);
     if (object.count <= 0) object = {};
     WriteExpiry(key, object);

@@ -1,11 +1,10 @@
 // Keys in the Redis model: their key records, their identities and the deadline index.
-#include <algorithm>
-#include <cstring>
 #include <utility>
 
 #include "base/knob.h"
 #include "model/redis/commands/mutants.h"
 #include "model/redis/commands/objects.h"
+#include "model/redis/commands/pack_splices.h"
 
 namespace coterie::redis::ordered {
 namespace {
@@ -58,32 +57,6 @@ std::string KeyRecordOf(const View::Object& object, std::string_view pack) {
   record.packing = object.packing;
   record.pack = pack;
   return EncodeKeyRecord(record);
-}
-
-struct ByteChange {
-  std::size_t offset = 0;
-  std::size_t erased = 0;
-  std::string_view inserted;
-};
-
-/// What is left of both without their common beginning and end.
-ByteChange ChangeBetween(std::string_view old, std::string_view now) {
-  std::size_t offset = 0;
-  const auto strip = [&]<std::size_t Step>(bool front) {
-    while (std::min(old.size(), now.size()) >= Step &&
-           std::memcmp(&old[front ? 0 : old.size() - Step], &now[front ? 0 : now.size() - Step],
-                       Step) == 0) {
-      front ? old.remove_prefix(Step) : old.remove_suffix(Step);
-      front ? now.remove_prefix(Step) : now.remove_suffix(Step);
-      offset += front ? Step : 0;
-    }
-  };
-  for (const bool front : {true, false}) {
-    strip.operator()<256>(front);
-    strip.operator()<8>(front);
-    strip.operator()<1>(front);
-  }
-  return {offset, old.size(), now};
 }
 
 /// The header and the pack change apart, and one splice would span all that lies between them.
@@ -181,12 +154,12 @@ void Objects::WriteKeyRecord(std::string_view key, const Object& object) {
   const KeyRecord deadlines{.expires_at_ms = object.expires_at_ms,
                             .fields_due_ms = object.fields_due_ms};
   IndexDeadline(key, old, exists ? deadlines : KeyRecord());
+  if (old.packing == Packing::kInline && !object.unstored) kv_.HoldPack(name);
   if (exists && found && old.packing == Packing::kInline && object.packing == Packing::kInline) {
     SpliceKeyRecord(kv_, name, found->value, old.pack, object);
   } else if (exists) {
     kv_.Put(name, KeyRecordOf(object, object.pack));
   } else {
-    if (old.packing == Packing::kInline) kv_.Unload(name);
     kv_.Erase(name);
   }
 }
@@ -211,7 +184,7 @@ void Objects::HoldPack(std::string_view key, Object& object) {
     object.pack_dropped = false;
   }
   held_packs_.push_back(&object);
-  kv_.Unload(name);
+  kv_.HoldPack(name);
 }
 
 // Transactions that start from one revision draw different numbers, so they need no shared counter.
@@ -239,7 +212,8 @@ Identity Objects::IdentityOf(std::string_view key) {
 
 void Objects::DropIdentity(const Object& object) {
   if (object.type == ObjectType::kNone || object.identity.empty()) return;
-  const bool has_others = object.type == ObjectType::kStream || object.type == ObjectType::kArray;
+  const bool has_others = object.type == ObjectType::kStream || object.type == ObjectType::kArray ||
+                          object.fields_due_ms != 0;
   if (object.packing == Packing::kInline && !has_others) return;
   if (!object.unstored && EraseIfSmall(kv_, object)) return;
   const bool defers = !object.unstored && defers_removal;
@@ -263,6 +237,10 @@ bool Objects::MoveKeyRecord(std::string_view from, std::string_view to) {
   target = std::exchange(source, {});
   WriteKeyRecord(from, source);
   WriteKeyRecord(to, target);
+  if (kv_.large() && target.packing == Packing::kInline) {
+    kv_.HoldMovedPack(StringRecord(from), StringRecord(to));
+    HoldPack(to, target);
+  }
   return true;
 }
 

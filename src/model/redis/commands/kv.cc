@@ -5,6 +5,7 @@
 #include <iterator>
 #include <utility>
 
+#include "base/assert.h"
 #include "base/knob.h"
 #include "model/kv/clear.h"
 #include "model/kv/command_codec.h"
@@ -193,18 +194,12 @@ KvTransaction::Buffered& KvTransaction::Load(std::string_view record) {
     if (visible) buffered.value = value;
     return false;
   }));
-  Charge(kRecordOverheadBytes + (buffered.value ? buffered.value->size() : 0));
+  if (buffered.pack) {
+    AddHeld(*buffer_.find(record));
+  } else {
+    Charge(kRecordOverheadBytes + (visible && buffered.value ? buffered.value->size() : 0));
+  }
   return buffered;
-}
-
-void KvTransaction::Unload(std::string_view record) {
-  const auto found = large() ? buffer_.find(record) : buffer_.end();
-  if (found == buffer_.end()) return;
-  Buffered& buffered = found->second;
-  if (buffered.written || !buffered.value || buffered.value->size() <= kSmallChargeBytesMax) return;
-  Refund({.other = std::min(buffered.value->size(), charged_bytes_)});
-  buffered.value.reset();
-  buffered.known = false;
 }
 
 void KvTransaction::Guard(Buffered& buffered, std::int64_t revision) {
@@ -221,12 +216,12 @@ std::optional<KvTransaction::Found> KvTransaction::FoundIn(const Buffered& buffe
 
 std::optional<KvTransaction::Found> KvTransaction::Peek(std::string_view record) {
   if (in_place()) return GetInPlace(record);
-  return FoundIn(Load(record));
+  return FoundIn(LoadWhole(record));
 }
 
 std::optional<KvTransaction::Found> KvTransaction::Get(std::string_view record) {
   if (in_place()) return GetInPlace(record);
-  Buffered& buffered = Load(record);
+  Buffered& buffered = LoadWhole(record);
   Guard(buffered, buffered.revision);
   return FoundIn(buffered);
 }
@@ -278,6 +273,8 @@ void KvTransaction::Write(std::string_view record, Buffered& buffered,
   }
   bytes_ += value ? value->size() : 0;
   buffered.written = true;
+  buffered.pack = false;
+  buffered.patched_bytes = 0;
   buffered.value = std::move(value);
   if (puts_ && buffered.value) puts_->emplace(buffer_.find(record)->first, &buffered);
   if (puts_ && !buffered.value) puts_->erase(record);
@@ -313,7 +310,9 @@ void KvTransaction::Splice(std::string_view record, std::size_t offset, std::siz
   Buffered& buffered = At(record);
   if (buffered.written) bytes_ -= buffered.value->size();
   buffered.value->replace(offset, erased, inserted);
+  const bool pack = buffered.pack;
   Write(record, buffered, std::exchange(buffered.value, std::nullopt));
+  buffered.pack = pack;
 }
 
 // What came and went within the transaction stays as a deletion of nothing: who watches it is told.
@@ -342,6 +341,7 @@ void KvTransaction::DropWrites(const KeyRange& range) {
           at->first.size() + kWriteOverheadBytes + (buffered.value ? buffered.value->size() : 0);
     }
     buffered.written = false;
+    buffered.patched_bytes = 0;
     buffered.value.reset();
   }
 }
@@ -402,6 +402,7 @@ Status KvTransaction::Fits() const {
 Result<std::string> KvTransaction::Encode() const {
   if (error_) return std::unexpected(*error_);
   COT_TRY(Fits());
+  COT_ASSERT(!has_patches_);
   if (clears_) return EncodeMini();
   const bool tells_ranges = hopeful && !revisions_recur;
   if (may_be_mini && !erases_ranges() && (passed_.empty() || tells_ranges)) return EncodeMini();
@@ -445,7 +446,12 @@ void KvTransaction::Stage(kv::StagedTxnBuilder& builder) const {
     Tick();
   }
   for (auto at = buffer_.begin(); at != buffer_.end() && !error_; ++at) {
-    if (at->second.written) builder.Write(at->first, at->second.value);
+    const Buffered& buffered = at->second;
+    if (buffered.patched_bytes != 0 && buffered.value) {
+      builder.WritePatch(at->first, *buffered.value, buffered.patched_bytes);
+    } else if (buffered.written) {
+      builder.Write(at->first, buffered.value);
+    }
     Tick();
   }
 }

@@ -3,6 +3,7 @@
 #include <array>
 #include <cstdint>
 #include <functional>
+#include <list>
 #include <map>
 #include <optional>
 #include <set>
@@ -61,6 +62,7 @@ class KvTransaction {
   /// One that guards ranges holds only if nothing at all has changed: worth one try.
   bool hopeful = false;
   bool may_clear = false;  ///< see kv::MayClear
+  bool may_patch = false;  ///< all nodes know kv::Patch
   /// Of the encoded command.
   kv::CommandOptions options;
   /// Whether any call may throw OverBudget. Set while commands run, by who catches it.
@@ -112,9 +114,14 @@ class KvTransaction {
   /// The same without the promise: for records that change only together with one that was read by
   /// Get.
   std::optional<Found> Peek(std::string_view record);
-  /// A large transaction frees and refunds its copy of a record that it has only read. The guard
-  /// stays.
-  void Unload(std::string_view record);
+  /// Says that a record that was just read or put has a pack. A large transaction is not charged
+  /// for reading it, and keeps only the recent ones whole. Ends the Found::value of other such
+  /// records.
+  void HoldPack(std::string_view record);
+  /// The same for a pack that was in the record `from`.
+  void HoldMovedPack(std::string_view from, std::string_view to);
+  /// Whether it has kept writes as patches, and so must be staged.
+  bool has_patches() const { return has_patches_; }
   void Put(std::string_view record, std::string value);
   /// The same for one that is not there, so that no replica has to look. That is taken on trust in
   /// the deadline index and under a generated identity, and checked for any other record.
@@ -205,7 +212,7 @@ class KvTransaction {
   /// A read that failed; nothing that was read is to be believed then.
   const std::optional<Error>& error() const { return error_; }
   /// The command for the log: kv::Answer holds a TxnResponse whose `succeeded` tells whether it
-  /// happened. Errors (not applied): error(), kTooLarge.
+  /// happened. Errors (not applied): error(), kTooLarge. Requires: not has_patches().
   Result<std::string> Encode() const;
   /// Encode for a large one. Stops early if an error() comes up.
   void Stage(kv::StagedTxnBuilder& builder) const;
@@ -220,6 +227,9 @@ class KvTransaction {
     bool known = false;         ///< `revision` is the store's
     std::int64_t revision = 0;  ///< in the store, 0: absent
     bool written = false;
+    bool pack = false;                  ///< see HoldPack
+    bool held = false;                  ///< it is in held_
+    std::uint32_t patched_bytes = 0;    ///< unless 0, `value` is a patch with a result of this size
     std::optional<std::int64_t> guard;  ///< the revision that it must still have
     std::size_t job = 0;                ///< that has read it
     std::optional<std::string> value;   ///< as this transaction sees it
@@ -265,6 +275,16 @@ class KvTransaction {
   bool ErasesAll(const KeyRange& range) const;
   bool ErasesSome(const KeyRange& range) const;
 
+  // kv_packs.cc
+  /// Load leaves a patch as it is.
+  Buffered& LoadWhole(std::string_view record);
+  void AddHeld(Buffer::value_type& entry);
+  /// The stored record that the pack in `record` came from.
+  std::string_view BaseOf(std::string_view record) const;
+  void Unload(std::string_view record, Buffered& buffered);
+  std::string Patched(std::string_view record, std::string_view encoded);
+  void ApplyPatches(std::vector<Entry>& entries);
+
   // kv_in_place.cc
   /// `absent`: it is taken on trust, and a write follows. Null: the read has failed.
   kv::ResidentRecord* LoadInPlace(std::string_view name, bool absent = false);
@@ -290,7 +310,10 @@ class KvTransaction {
   const std::optional<StoreRecords> of_store_;
   const Records& records_;
   Buffer buffer_;
-  std::array<Buffer::value_type*, 64> recent_{};  ///< of buffer_, by their hashes
+  std::array<Buffer::value_type*, 64> recent_{};                 ///< of buffer_, by their hashes
+  std::list<std::pair<Buffer::value_type*, std::size_t>> held_;  // with sizes, the oldest first
+  std::size_t held_bytes_ = 0;
+  std::map<std::string, std::string, std::less<>> moved_from_;
   std::size_t guards_ = 0;
   std::size_t job_ = 0;
   std::vector<KeyRange> passed_;  ///< nothing in them may be newer than the state that was read
@@ -310,6 +333,7 @@ class KvTransaction {
   std::size_t script_bytes_ = 0;
   std::size_t reserved_bytes_ = 0;
   std::size_t largest_record_ = 0;
+  bool has_patches_ = false;
   bool outgrown_ = false;
   bool blocked_ = false;
   bool locks_all_ = false;

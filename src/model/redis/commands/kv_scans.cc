@@ -95,8 +95,10 @@ std::vector<KvTransaction::Entry> KvTransaction::ScanEntries(const KeyRange& ran
   constexpr Knob kScansWithoutIndex{"redis.scans_without_index", 256};
   if (in_place()) return ScanWith(undo_->order(), range, max, from, values);
   if (!puts_ && ++scans_ > kScansWithoutIndex.value()) IndexPuts();
-  return puts_ ? ScanWith(*puts_, range, max, from, values)
-               : ScanWith(buffer_, range, max, from, values);
+  auto entries = puts_ ? ScanWith(*puts_, range, max, from, values)
+                       : ScanWith(buffer_, range, max, from, values);
+  if (has_patches_ && values) ApplyPatches(entries);
+  return entries;
 }
 
 void KvTransaction::IndexPuts() {

@@ -58,6 +58,7 @@ void PackChunks::RefuseAsCorrupt() const {
 std::string_view PackChunks::Read(const std::string& chunk) const {
   const auto found = kv_.Peek(chunk);
   if (!found) RefuseAsCorrupt();
+  if (!object_.unstored) kv_.HoldPack(chunk);
   return found ? found->value : std::string_view();
 }
 
@@ -206,12 +207,12 @@ void PackChunks::Put(std::string_view name, std::string_view value, bool last) {
   const std::string chunk = last ? RecordOf(tail()) : Locate(name);
   const std::string_view pack = Read(chunk);
   const PackSpan span = last ? PackSpan{.offset = pack.size()} : SpanOfPacked(pack, name, name);
-  if (pack.size() - span.bytes + element.size() <= kPackBytesMax.value()) {
-    return Splice(chunk, span, element);
-  }
+  const std::size_t bytes = pack.size() - span.bytes + element.size();
+  if (bytes <= kPackBytesMax.value()) return Splice(chunk, span, element);
   const bool in_front = span.offset + span.bytes == 0 && name < AnchorOf(chunk);
   const bool behind = span.offset == pack.size() && name > AnchorOf(chunk);
   if (in_front || behind) return AddChunks(element);
+  if (bytes <= PackBytesMax(kv_, object_)) return Splice(chunk, span, element);
   Split(chunk, std::string(pack).replace(span.offset, span.bytes, element));
 }
 

@@ -14,8 +14,19 @@
 
 namespace coterie::redis::ordered {
 
-/// No pack of several elements grows beyond this. Readers accept packs of any size.
+/// A pack of several elements normally ends here. Readers accept packs of any size.
 inline constexpr Knob kPackBytesMax{"redis.pack_bytes", 4096, 24};
+
+/// Unpacking or splitting a pack writes elements that no command has changed. A transaction over
+/// very many keys has no memory for that, and leaves it to a later write.
+inline bool KeepsPacked(const KvTransaction& kv, const View::Object& object) {
+  constexpr Knob kRepackingOperationsMax{"redis.repacking_operations", 512, 2};
+  return kv.large() && !object.unstored && kv.operations() > kRepackingOperationsMax.value();
+}
+/// The size beyond which a pack of `object` is unpacked or split.
+inline std::size_t PackBytesMax(const KvTransaction& kv, const View::Object& object) {
+  return (KeepsPacked(kv, object) ? 4 : 1) * kPackBytesMax.value();
+}
 
 /// The elements of a list or stream with Packing::kChunks. All names have one length.
 ///
@@ -29,7 +40,7 @@ class PackChunks {
   PackChunks(KvTransaction& kv, View::Object& object, bool ranked)
       : kv_(kv), object_(object), ranked_(ranked) {}
 
-  /// Valid until the next change.
+  /// Valid until the next call.
   std::optional<std::string_view> Find(std::string_view name) const;
   /// Visits chunks from the place of `name` on, towards the end opposite to `from`. `visit` returns
   /// how many more elements it may want; 0 ends the scan.
@@ -61,6 +72,7 @@ class PackChunks {
   }
 
   // Chunks are passed by the names of their records.
+  /// Valid until another chunk is read.
   std::string_view Read(const std::string& chunk) const;
   /// The chunk that has `name`, or may take it. Requires: not empty().
   std::string Locate(std::string_view name) const;

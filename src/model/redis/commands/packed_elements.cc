@@ -176,7 +176,7 @@ std::int64_t ElementRecords::Count(const KeyRange& range) const {
 }
 
 void ElementRecords::MakeRoomFor(std::string_view name, std::string_view value) {
-  if (object_.pack.size() + PackedBytes(name, value) > kPackBytesMax.value()) LeaveKeyRecord();
+  if (object_.pack.size() + PackedBytes(name, value) > PackBytesMax(kv_, object_)) LeaveKeyRecord();
 }
 
 void ElementRecords::LeaveKeyRecord() {
@@ -200,7 +200,7 @@ bool ElementRecords::PutPacked(std::string_view name, std::string_view value, bo
     std::string& pack = object_.pack;
     const PackSpan span = last ? PackSpan{.offset = pack.size()} : SpanOfPacked(pack, name, name);
     const std::size_t bytes = PackedBytes(name, value);
-    if (bytes <= span.bytes || pack.size() - span.bytes + bytes <= kPackBytesMax.value()) {
+    if (bytes <= span.bytes || pack.size() - span.bytes + bytes <= PackBytesMax(kv_, object_)) {
       pack.replace(span.offset, span.bytes, PackOf(name, value));
       return true;
     }

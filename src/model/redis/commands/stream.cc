@@ -48,9 +48,10 @@ std::vector<StreamId> Stream::FirstIds(StreamId last, std::size_t max) const {
       if (const auto id = DecodeStreamId(ElementOf(records.owner(), entry.record)))
         ids.push_back(*id);
     }
-    if (!kv.large() || page.size() < wanted || (max != 0 && ids.size() == max)) return ids;
+    if (!kv.large()) return ids;
     kv.Refund({kv.charges().small - before.small, kv.charges().other - before.other});
-    kv.Charge(wanted * sizeof(StreamId));
+    kv.Charge(page.size() * sizeof(StreamId));
+    if (page.size() < wanted || (max != 0 && ids.size() == max)) return ids;
     range.begin = page.back().record + '\0';
   }
 }
@@ -120,6 +121,8 @@ std::optional<Stream::Entry> Stream::Find(StreamId id) const {
   if (stream.count == 0) return std::nullopt;
   auto words = ElementRecords(objects_.kv(), stream, false).Get(EncodeStreamId(id));
   if (!words) return std::nullopt;
+  // A command may collect many entries, and a large one is not charged for their packs.
+  if (stream.packed() && objects_.kv().large()) objects_.kv().Charge(words->size());
   return Entry{id, std::move(*words)};
 }
 
