@@ -129,8 +129,7 @@ Path Search::WithSort(Path input, const NodePtr& node, const Goal& goal) {
   return out;
 }
 
-// Without LIMIT rows are sorted, and so are those of one moment, however slowly a client takes
-// them.
+// If all rows are wanted they are sorted, so that a slow client needs no old versions.
 Path Search::SortPath(const NodePtr& node, const Goal& goal) {
   Goal below{.needed = goal.needed};
   std::vector<OrderKey> order;
@@ -150,8 +149,8 @@ Path Search::SortPath(const NodePtr& node, const Goal& goal) {
     below.order = order;
     below.limit = own.limit;
     Path ordered = PathOf(node->input(), below);
-    const bool usable =
-        ordered.sorted == order.size() || (ordered.sorted > 0 && own.limit != nullptr);
+    const bool usable = ordered.sorted == order.size() ||
+                        (ordered.sorted > 0 && (own.limit != nullptr || goal.wanted < best.rows));
     if (usable && ordered.sorted < order.size()) ordered = WithSort(std::move(ordered), node, own);
     if (usable && ordered.cost <= best.cost) best = std::move(ordered);
   }

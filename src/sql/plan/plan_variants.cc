@@ -21,7 +21,7 @@ using runtime::Task;
 PlanVariants::PlanVariants(logical::Query query, ColumnIds ids, std::size_t text_bytes)
     : query_(std::move(query)), ids_(ids), large_(text_bytes >= kLargeStatementBytes.value()) {}
 
-PlanVariantPtr PlanVariants::Find(SessionState& session, const Row& parameters) {
+PlanVariantPtr PlanVariants::Find(SessionState& session, const Row& parameters, double share) {
   const SessionState::Planning& planning = session.planning();
   if (variants_.empty() || (planning.always_custom && !parameters.empty())) return nullptr;
   ConstantEvaluator evaluator(session, planning.always_generic ? nullptr : &parameters);
@@ -30,7 +30,7 @@ PlanVariantPtr PlanVariants::Find(SessionState& session, const Row& parameters) 
     if (!variant.assumptions.HoldForTables(session.statistics)) {
       at = variants_.erase(at);
     } else if (variant.options == planning.options && variant.generic == planning.always_generic &&
-               variant.assumptions.HoldForValues(evaluator)) {
+               variant.share == share && variant.assumptions.HoldForValues(evaluator)) {
       std::rotate(variants_.begin(), at, at + 1);
       return variants_.front();
     } else {
@@ -44,9 +44,11 @@ SqlStatus PlanVariants::Fill(SessionState& session, const Row& parameters, PlanV
   out->options = session.planning().options;
   out->generic = session.planning().always_generic;
   Estimator estimator(session, out->generic ? nullptr : &parameters);
-  SqlResult<PlanPtr> plan;
-  COT_TRY(Contain([&] { plan = PlanQuery(query_, ids_, session, estimator); }));
-  COT_ASSIGN(out->plan, std::move(plan));
+  SqlResult<PlannedQuery> plan;
+  COT_TRY(Contain([&] { plan = PlanQuery(query_, ids_, session, estimator, out->share); }));
+  COT_ASSIGN(PlannedQuery planned, std::move(plan));
+  out->plan = std::move(planned.plan);
+  out->starts_early = planned.starts_early;
   out->begins_by_key = BeginsByKey(*out->plan);
   out->changes_one_table = ChangesOneTable(*out->plan);
   out->point_read = AsPointRead(*out->plan);
@@ -64,11 +66,13 @@ Task<SqlStatus> PlanVariants::FillInTurns(SessionState* session, const Row* para
   co_return co_await fiber.Run();
 }
 
-Task<SqlResult<PlanVariantPtr>> PlanVariants::Make(SessionState* session, const Row* parameters) {
+Task<SqlResult<PlanVariantPtr>> PlanVariants::Make(SessionState* session, const Row* parameters,
+                                                   double share) {
   static constexpr Knob kVariantsMax("sql.plan_variants", 8);
   if (std::exchange(planned_, true))
     session->database.world().metrics().counter(Metric::kSqlReplans).Add();
   const auto variant = std::make_shared<PlanVariant>();
+  variant->share = share;
   StatisticsCache& cache = session->database.statistics();
   for (bool first = true;; first = false) {
     SqlStatus filled = large_ ? SqlStatus() : Fill(*session, *parameters, variant.get());

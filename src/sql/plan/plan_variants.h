@@ -23,7 +23,9 @@ struct PlanVariant {
   std::optional<PointRead> point_read{};
   PlanReads reads{};
   PlannerOptions options{};
-  bool generic = false;  ///< it was made without the values of parameters
+  bool generic = false;       ///< it was made without the values of parameters
+  double share = 1;           ///< see PlanQuery
+  bool starts_early = false;  ///< see PlannedQuery
   Assumptions assumptions{};
 };
 using PlanVariantPtr = std::shared_ptr<const PlanVariant>;
@@ -37,9 +39,10 @@ class PlanVariants {
 
   /// A plan for these values, if it has one; else null. Requires: the session's catalog is the one
   /// in which the statement was bound.
-  PlanVariantPtr Find(SessionState& session, const Row& parameters);
+  PlanVariantPtr Find(SessionState& session, const Row& parameters, double share = 1);
   /// A new one. Errors: those of PlanQuery.
-  runtime::Task<SqlResult<PlanVariantPtr>> Make(SessionState* session, const Row* parameters);
+  runtime::Task<SqlResult<PlanVariantPtr>> Make(SessionState* session, const Row* parameters,
+                                                double share = 1);
   /// Find, or else Make.
   runtime::Task<SqlResult<PlanVariantPtr>> Choose(SessionState* session, const Row* parameters);
 

@@ -105,7 +105,7 @@ SqlStatus CheckNoneUsed(const TableUses& uses, const std::set<Oid>& tables,
 CommandTask RunWhole(SessionState* session, Portal* portal, const Statement* statement) {
   CommandAnswer out{.memory = runtime::Reservation(session->memory)};
   for (std::size_t bytes = 0;;) {
-    COT_CO_ASSIGN(Portal::Rows some, co_await portal->Fetch(kBatchRows.value()));
+    COT_CO_ASSIGN(Portal::Rows some, co_await portal->Fetch(0));
     for (Row& row : some.rows) bytes += BytesOfRow(out.rows.emplace_back(std::move(row)));
     if (bytes > kStatementMemoryMax) co_return std::unexpected(OverBudget());
     // A statement that writes may have been committed by now.

@@ -110,7 +110,7 @@ Task<SqlStatus> StatementPortal::ChooseLockedVariant() {
     if (AreRightsStale(state)) COT_CO_TRY(co_await RefreshRights(&state));
     COT_CO_TRY(CheckAllowed());
     if (statement_->plans != nullptr && variant_ == nullptr) {
-      variant_ = statement_->plans->Find(state, values_);
+      variant_ = statement_->plans->Find(state, values_, share_);
       if (variant_ == nullptr) COT_CO_TRY(co_await MakeVariant());
     }
     if (session_.TryTableLocks(*statement_, variant_.get())) co_return SqlStatus();

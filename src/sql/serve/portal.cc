@@ -161,9 +161,24 @@ SqlStatus StatementPortal::CountCopied(std::size_t bytes) {
   return session_.state().CheckRunning();
 }
 
+void StatementPortal::ExpectPartialFetch() {
+  // Drivers and loops often fetch all rows after all, which then costs at most three times as much.
+  constexpr double kUndeclaredShare = 1.0 / 3;
+  const SessionState& state = session_.state();
+  // Without a fixed snapshot, only a sort gives a slow client the rows of one moment.
+  if (!statement_->selects || statement_->writes ||
+      !state.database.host.has_feature(Feature::kFixedSnapshots)) {
+    return;
+  }
+  share_ = kUndeclaredShare;
+  if (!statement_->for_cursor) return;
+  const std::string& fraction = state.settings.Get("cursor_tuple_fraction");
+  std::from_chars(fraction.data(), fraction.data() + fraction.size(), share_);
+}
+
 Task<SqlStatus> StatementPortal::MakeVariant() {
   tracker_.BeginPlanning();
-  COT_CO_ASSIGN(variant_, co_await statement_->plans->Make(&session_.state(), &values_));
+  COT_CO_ASSIGN(variant_, co_await statement_->plans->Make(&session_.state(), &values_, share_));
   tracker_.EndPlanning();
   co_return SqlStatus();
 }
@@ -216,7 +231,7 @@ Task<SqlStatus> StatementPortal::Start() {
   // The plan decides how the catalog's version is checked, so it is chosen first if it can be.
   variant_ = nullptr;
   if (statement_->plans != nullptr && session_.IsCurrent(*statement_)) {
-    variant_ = statement_->plans->Find(state, values_);
+    variant_ = statement_->plans->Find(state, values_, share_);
     if (variant_ == nullptr) COT_CO_TRY(co_await MakeVariant());
   }
   if (!session_.TryTableLocks(*statement_, variant_.get())) {
@@ -288,7 +303,7 @@ Task<SqlStatus> StatementPortal::StartNested(bool as_cursor) {
     if (!nested_->read_only && work.isolation() == txn::Isolation::kReadCommitted)
       COT_CO_TRY(work.BeginStatement());
   }
-  variant_ = statement_->plans->Find(state, values_);
+  variant_ = statement_->plans->Find(state, values_, share_);
   if (variant_ == nullptr) COT_CO_TRY(co_await MakeVariant());
   if (!session_.TryTableLocks(*statement_, variant_.get())) {
     COT_CO_ASSIGN(const bool changed,
@@ -304,6 +319,7 @@ Task<SqlStatus> StatementPortal::StartNested(bool as_cursor) {
 Task<SqlStatus> StatementPortal::Open() {
   if (!statement_->has_plan()) co_return SqlStatus();
   started_ = true;
+  ExpectPartialFetch();
   running_.outer = session_.state().running;
   co_return co_await StartNested(/*as_cursor=*/true);
 }
@@ -459,6 +475,8 @@ Task<SqlResult<Portal::Rows>> StatementPortal::Fetch(std::size_t limit) {
     COT_CO_TRY(co_await session_.work()->ConfirmLocks());
   if (!std::exchange(started_, true)) {
     if (statement_->writes && !state.cursors.empty()) COT_CO_TRY(co_await ReadCursorsAhead(&state));
+    // A routine that asks for a whole batch goes on to the end.
+    if (limit > 0 && (!nested_ || limit < kBatchRows.value())) ExpectPartialFetch();
     COT_CO_TRY(co_await RunFirst());
   }
   if (!ended_ && generation_ != session_.generation())

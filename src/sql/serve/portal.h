@@ -59,6 +59,8 @@ class StatementPortal final : public Portal {
   runtime::Task<void> Identify();
   void StartProgress();
   void EndObserving();
+  /// Has a query planned for its first rows, since the caller may not fetch all.
+  void ExpectPartialFetch();
   /// Plans the statement for its parameters.
   runtime::Task<SqlStatus> MakeVariant();
   /// Binds, checks and plans the statement until it has the table locks of its plan.
@@ -106,6 +108,7 @@ class StatementPortal final : public Portal {
   StatementPtr statement_;    // the same as it is planned now
   PlanVariantPtr variant_;    // of statement_, for values_
   Row values_;
+  double share_ = 1;            // of its rows, for which it is planned
   const std::uint64_t number_;  // 0: it is nested, and ends with what it is in
   const std::optional<NestedOptions> nested_{};
   SessionState::Running running_;

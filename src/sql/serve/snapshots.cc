@@ -22,6 +22,10 @@ Task<SqlStatus> StatementPortal::FixSnapshot(bool as_cursor) {
                            : statement_->has_plan() ? &unknown_reads
                                                     : &no_reads;
   const txn::Isolation isolation = x.work.isolation();
+  // Such a plan reads on after any pause of its client, so its old versions must be kept.
+  const bool reads_on = variant_ != nullptr && variant_->starts_early &&
+                        (as_cursor || (!nested_ && !session_.is_alone()));
+  as_cursor = as_cursor || reads_on;
   node::SnapshotOptions options{.lasting = true};
   if (isolation == txn::Isolation::kReadCommitted || (x.work.stands_alone() && !nested_)) {
     // The statements of a stable function share one snapshot.
@@ -29,7 +33,8 @@ Task<SqlStatus> StatementPortal::FixSnapshot(bool as_cursor) {
     // Even an immutable function or an aggregate's may read tables after the plan's single read.
     if (reads->empty() || (!as_cursor && !statement_->calls_routines))
       co_return co_await FixStatementSnapshot(reads, &x);
-    options = {.lasting = as_cursor && x.session.depth == 0, .near = PlacedKeyOf(*reads, x)};
+    options = {.lasting = reads_on || (as_cursor && x.session.depth == 0),
+               .near = PlacedKeyOf(*reads, x)};
   } else if (isolation == txn::Isolation::kSerializable &&
              !x.session.settings.IsOn("transaction_read_only")) {
     // It has fewer conflicts if its time can move, and it checks all of its reads when it does.
