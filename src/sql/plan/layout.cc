@@ -76,6 +76,11 @@ std::vector<ExprPtr> Layout::Lower(std::span<const ExprPtr> expressions) {
   return out;
 }
 
+std::vector<SortKey> Layout::AtPlaces(std::vector<SortKey> keys) const {
+  for (SortKey& key : keys) key.column = PlaceOf(key.column);
+  return keys;
+}
+
 Condition Layout::LowerCondition(std::span<const ExprPtr> conjuncts) {
   std::vector<ExprPtr> out;
   for (const bool with_subquery : {false, true}) {

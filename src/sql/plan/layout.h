@@ -32,6 +32,8 @@ class Layout {
   void Share(ColumnId column, int place) { shared_[column] = place; }
   /// In this row; -1: it has none.
   int PlaceOf(ColumnId column) const;
+  /// The keys with places instead of columns.
+  std::vector<SortKey> AtPlaces(std::vector<SortKey> keys) const;
   int width() const { return static_cast<int>(columns_.size()); }
   Layout* outer() const { return outer_; }
 

@@ -104,12 +104,13 @@ struct Group final : PlanStep<StepKind::kGroup> {
 };
 
 /// All window functions over one order. `inner` is sorted by its keys, and each of those has a
-/// place. Keeps a partition's rows.
+/// place. Keeps a partition's rows, and reads them only as far as the functions look ahead.
 struct Window final : PlanStep<StepKind::kWindow> {
   PlanPtr inner;
   std::vector<SortKey> partition{};
   std::vector<SortKey> order{};
   std::vector<WindowCall> calls{};
+  Condition run_condition{};  ///< it ends before the first row that fails this
   COT_PLAN_STEP;
 };
 

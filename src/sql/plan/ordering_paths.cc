@@ -1,4 +1,4 @@
-// Paths of the operators that compare rows: sorts, DISTINCT, groups and windows.
+// Paths of the operators that compare rows: sorts, DISTINCT and groups.
 #include <algorithm>
 #include <cmath>
 #include <utility>
@@ -10,11 +10,6 @@
 namespace coterie::sql {
 
 namespace {
-
-std::vector<SortKey> AtPlaces(std::vector<SortKey> keys, const Layout& layout) {
-  for (SortKey& key : keys) key.column = layout.PlaceOf(key.column);
-  return keys;
-}
 
 /// How many of the first keys of both orders are the same.
 std::size_t CommonPrefix(const std::vector<OrderKey>& a, const std::vector<OrderKey>& b) {
@@ -85,7 +80,7 @@ Path Search::Keyed(Path input, const std::vector<SortKey>& keys, const BuildKeye
   Path out;
   out.build = [inner, keys, build](Layout& layout) {
     PlanPtr rows = inner->build(layout);
-    return build(std::move(rows), AtPlaces(keys, layout), layout);
+    return build(std::move(rows), layout.AtPlaces(keys), layout);
   };
   // The rows of a result are narrower, so they are the ones that are kept.
   out.build_narrow = [this, inner, keys, build](Layout& layout, const Exprs& outputs) {
@@ -251,31 +246,6 @@ Path Search::GroupPath(const NodePtr& node, const Goal& goal) {
     group->estimated_rows = rows;
     group->estimated_cost = total;
     return group;
-  };
-  return out;
-}
-
-Path Search::WindowPath(const NodePtr& node, const Goal& goal) {
-  // Partitions are read whole, but no more of them than are wanted.
-  Goal below{.needed = goal.needed, .wanted = node->partition.empty() ? Goal::kAll : goal.wanted};
-  AddUsedColumns(*node, &below.needed);
-  const auto input = std::make_shared<Path>(PathOf(node->input(), below));
-  Path out{.rows = input->rows,
-           .cost = input->cost + std::min(input->rows, below.wanted) * cost::kHashBuild};
-  out.build = [node, input, total = out.cost](Layout& layout) {
-    auto window = MakeStep<Window>(input->rows, total);
-    window->inner = input->build(layout);
-    window->partition = AtPlaces(node->partition, layout);
-    window->order = AtPlaces(node->keys, layout);
-    window->calls = node->calls;
-    for (WindowCall& call : window->calls) {
-      call.arguments = layout.Lower(call.arguments);
-      call.filter = layout.Lower(call.filter);
-      for (ExprPtr* const e : {&call.frame.begin_offset, &call.frame.end_offset, &call.frame.value})
-        *e = layout.Lower(*e);
-      call.place = layout.Add(call.place);
-    }
-    return window;
   };
   return out;
 }

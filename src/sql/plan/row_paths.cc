@@ -102,12 +102,16 @@ Path Search::FilterPath(const NodePtr& node, const Goal& goal, double batch) {
 Path Search::TestedPath(const NodePtr& node, const Exprs& conditions, const Goal& goal) {
   Goal below{.needed = goal.needed, .order = goal.order};
   below.needed.Add(ColumnsOf(conditions));
+  const auto plan_input = [&] {
+    const bool of_window = node->input()->kind == logical::Kind::kWindow && !node->is_volatile;
+    return of_window ? WindowPath(node->input(), below, conditions) : PathOf(node->input(), below);
+  };
   // The estimator knows the input's columns only once that is planned.
   Path input;
-  if (goal.wanted == Goal::kAll || !rewriter_.is_hurried()) input = PathOf(node->input(), below);
+  if (goal.wanted == Goal::kAll || !rewriter_.is_hurried()) input = plan_input();
   const double share = estimator_.Selectivity(conditions, node->outputs);
   below.wanted = goal.wanted / share;
-  if (goal.wanted != Goal::kAll) input = PathOf(node->input(), below);
+  if (goal.wanted != Goal::kAll) input = plan_input();
   Path out{.rows = std::max(1.0, input.rows * share),
            .cost = input.cost + std::min(input.rows, below.wanted) * CostOf(conditions),
            .sorted = input.sorted};
@@ -190,8 +194,7 @@ Path Search::LimitPath(const NodePtr& node, const Goal& goal) {
     limit->inner = std::move(inner);
     limit->count = layout.Lower(node->count);
     limit->offset = layout.Lower(node->offset);
-    limit->ties = node->keys;
-    for (SortKey& key : limit->ties) key.column = layout.PlaceOf(key.column);
+    limit->ties = layout.AtPlaces(node->keys);
     return limit;
   };
   out.build = [input, limited](Layout& layout) { return limited(input->build(layout), layout); };

@@ -68,7 +68,8 @@ Path Search::PathOf(const NodePtr& node, const Goal& goal) {
   if (!rewriter_.Step()) return {};
   const bool keeps_order = node->kind == kScan || node->kind == kFilter || node->kind == kCompute ||
                            node->kind == kJoin || node->kind == kGroup || node->kind == kSort ||
-                           node->kind == kDistinct || node->kind == kWith || node->kind == kBarrier;
+                           node->kind == kDistinct || node->kind == kWith ||
+                           node->kind == kBarrier || node->kind == kWindow;
   if (!keeps_order && !goal.order.empty()) return {};
   switch (node->kind) {
     case kOneRow:

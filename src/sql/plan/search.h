@@ -81,10 +81,13 @@ class Search {
   Path WithSort(Path input, const NodePtr& node, const Goal& goal);
   Path DistinctPath(const NodePtr& node, const Goal& goal);
   Path GroupPath(const NodePtr& node, const Goal& goal);
-  Path WindowPath(const NodePtr& node, const Goal& goal);
   /// Makes a step that compares rows by keys, above wide rows or above narrow ones.
   using BuildKeyed = std::function<PlanPtr(PlanPtr inner, std::vector<SortKey> keys, Layout&)>;
   Path Keyed(Path input, const std::vector<SortKey>& keys, const BuildKeyed& build);
+
+  // window_paths.cc
+  /// `tested_above`: conditions on its rows. It may leave out rows that fail them.
+  Path WindowPath(const NodePtr& node, const Goal& goal, const Exprs& tested_above = {});
 
   // write_paths.cc
   Path LockPath(const NodePtr& node, const Goal& goal);

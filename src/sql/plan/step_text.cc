@@ -116,7 +116,7 @@ COT_EXPLAIN_STEP(HashJoin, JoinTitle(left_keys.empty() ? "Nested Loop" : "Hash",
 COT_EXPLAIN_STEP(Memoize, "Memoize", MemoizeDetails(*this), inner.get())
 COT_EXPLAIN_STEP(Filter, "Result", ConditionLine(condition), inner.get())
 COT_EXPLAIN_STEP(Group, GroupTitle(*this), DetailLines(), inner.get())
-COT_EXPLAIN_STEP(Window, "WindowAgg", DetailLines(), inner.get())
+COT_EXPLAIN_STEP(Window, "WindowAgg", ConditionLine(run_condition, "Run Condition"), inner.get())
 COT_EXPLAIN_STEP(Extend, "", DetailLines(), inner.get())
 COT_EXPLAIN_STEP(Level, "", DetailLines(), inner.get())
 COT_EXPLAIN_STEP(Project, "", DetailLines(), inner.get())

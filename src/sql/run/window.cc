@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "sql/plan/nodes.h"
+#include "sql/plan/window_reach.h"
 #include "sql/run/aggregate/user_aggregate_state.h"
 #include "sql/run/execution.h"
 #include "sql/run/open_plan.h"
@@ -75,6 +76,7 @@ std::optional<std::size_t> RowOfFrame(const FrameParts& parts, std::size_t n) {
 /// One window function within one partition.
 struct WindowState {
   const WindowCall* call;
+  WindowReach reach;
   /// Where a stored row has the call's arguments, and behind them WindowFrame::value.
   std::size_t first_value = 0;
   Extent not_null{0, 0};                 ///< the rows that have such a value
@@ -102,7 +104,7 @@ bool TakesRowsOut(const WindowCall& call) {
 }
 
 /// Stores a partition's rows with the arguments of all calls, and computes the results as rows are
-/// taken.
+/// taken. It reads on only when a call needs a later row.
 class WindowCursor final : public Cursor {
  public:
   WindowCursor(const Window& plan, Execution& x, const Frame& frame)
@@ -119,14 +121,22 @@ class WindowCursor final : public Cursor {
   }
 
   Task<SqlResult<Batch>> Next(std::size_t want) override {
-    if (at_ == rows_.size()) COT_CO_TRY(co_await Gather());
     Batch out;
+    if (stopped_) co_return out;
+    if (at_ == rows_.size() && !complete_) COT_CO_TRY(co_await ReadOn(want));
+    if (at_ == rows_.size()) COT_CO_TRY(co_await BeginPartition(want));
+    Row holds;
     for (std::size_t bytes = 0; at_ < rows_.size() && out.size() < want && !x_.EndsBatch(bytes);) {
       if (x_.Count(states_.size())) COT_CO_TRY(co_await x_.Rest());
       COT_CO_ASSIGN(const Row* const stored, co_await rows_.Load(at_));
       current_ = *stored;
       for (WindowState& one : states_) {
-        COT_CO_ASSIGN(const Extent extent, co_await ExtentOf(&one, at_));
+        COT_CO_ASSIGN(Extent extent, co_await ExtentOf(&one, at_));
+        while (!complete_ && NeedsLaterRows(one, extent)) {
+          COT_CO_TRY(
+              co_await ReadOn(one.reach == WindowReach::kPartition ? kBatchRows.value() : want));
+          COT_CO_ASSIGN(extent, co_await ExtentOf(&one, at_));
+        }
         const bool excludes = one.call->frame.exclusion != WindowFrame::Exclusion::kNone;
         auto value = excludes && one.call->name.empty()    ? AggregateParts(&one, extent)
                      : one.call->user != nullptr           ? AggregateOfUser(&one, extent)
@@ -134,6 +144,12 @@ class WindowCursor final : public Cursor {
                                                            : ValueOf(&one, at_, extent);
         COT_CO_ASSIGN(current_[static_cast<std::size_t>(one.call->place)],
                       co_await std::move(value));
+      }
+      if (!plan_.run_condition.empty()) {
+        const Frame frame{.row = &current_, .outer = outer_};
+        COT_CO_TRY(co_await x_.Compute(&plan_.run_condition, frame, &holds));
+        stopped_ = holds[0].is_null() || !holds[0].boolean();
+        if (stopped_) break;
       }
       current_.resize(current_.size() - values_.size());
       for (const Datum& value : current_) bytes += value.sharers() > 0 ? BytesOf(value) : 0;
@@ -144,38 +160,55 @@ class WindowCursor final : public Cursor {
   }
 
  private:
-  /// The next partition, whole.
-  Task<SqlStatus> Gather() {
+  Task<SqlStatus> BeginPartition(std::size_t want) {
     COT_CO_TRY(co_await rows_.Clear());
     peers_ = {};
     states_.clear();
     at_ = 0;
-    Row values;
-    for (;;) {
-      for (; ahead_at_ < ahead_.size(); ++ahead_at_) {
-        Row& row = ahead_[ahead_at_];
-        const bool first = rows_.size() == 0;
-        if (!first && CompareRows(plan_.partition, rows_.back(), row) != 0) co_return SqlStatus();
-        peers_.Add(first || CompareRows(plan_.order, rows_.back(), row) != 0);
-        const Frame frame{.row = &row, .outer = outer_};
-        if (!x_.TryInTurn(values_, frame, &values))
-          COT_CO_TRY(co_await x_.Compute(&values_, frame, &values));
-        const bool large = x_.computed_bytes() > 0;
-        COT_CO_TRY(Store(std::move(row), &values));
-        if (large) COT_CO_TRY(co_await rows_.Write());
-      }
-      COT_CO_TRY(co_await rows_.Write());
+    co_return co_await ReadOn(want);
+  }
+
+  /// Stores more rows of the partition, or finds that it is complete.
+  Task<SqlStatus> ReadOn(std::size_t want) {
+    if (ahead_at_ == ahead_.size() && !input_ended_) {
+      // One row more than are wanted shows where the last frame ends. A long frame doubles it.
+      const std::size_t ask = std::min(std::max(want, rows_.size()), kBatchRows.value() - 1) + 1;
+      COT_CO_ASSIGN(ahead_, co_await inner_->Next(ask));
       ahead_at_ = 0;
-      COT_CO_ASSIGN(ahead_, co_await inner_->Next(kBatchRows.value()));
-      if (ahead_.empty()) co_return SqlStatus();
+      input_ended_ = ahead_.empty();
     }
+    for (Row values; ahead_at_ < ahead_.size(); ++ahead_at_) {
+      Row& row = ahead_[ahead_at_];
+      const bool first = rows_.size() == 0;
+      if (!first && CompareRows(plan_.partition, rows_.back(), row) != 0) break;
+      peers_.Add(first || CompareRows(plan_.order, rows_.back(), row) != 0);
+      const Frame frame{.row = &row, .outer = outer_};
+      if (!x_.TryInTurn(values_, frame, &values))
+        COT_CO_TRY(co_await x_.Compute(&values_, frame, &values));
+      const bool large = x_.computed_bytes() > 0;
+      COT_CO_TRY(Store(std::move(row), &values));
+      if (large) COT_CO_TRY(co_await rows_.Write());
+    }
+    complete_ = input_ended_ || ahead_at_ < ahead_.size();
+    co_return co_await rows_.Write();
+  }
+
+  /// Whether the current row's result may depend on rows that are not stored yet. `extent`: its
+  /// frame among the stored ones.
+  bool NeedsLaterRows(const WindowState& one, Extent extent) const {
+    if (one.reach == WindowReach::kFrame) return extent.end == rows_.size();
+    if (one.reach != WindowReach::kOffset) return one.reach == WindowReach::kPartition;
+    const std::span<const Datum> arguments = one.ArgumentsIn(current_);
+    if (arguments.size() > 1 && arguments[1].is_null()) return false;
+    const std::int64_t by = arguments.size() > 1 ? arguments[1].integer() : 1;
+    return std::cmp_greater_equal(one.call->name == "lag" ? -by : by, rows_.size() - at_);
   }
 
   SqlStatus Store(Row row, Row* values) {
     const std::size_t at = rows_.size();
     for (std::size_t i = 0, place = row.size(); at == 0 && i < plan_.calls.size(); ++i) {
       const WindowCall& call = plan_.calls[i];
-      states_.push_back({.call = &call, .first_value = place});
+      states_.push_back({.call = &call, .reach = ReachOf(call), .first_value = place});
       place += call.arguments.size() + (call.frame.value != nullptr ? 1 : 0);
     }
     row.reserve(row.size() + values->size());
@@ -465,6 +498,9 @@ class WindowCursor final : public Cursor {
   Row current_;  // a copy of that row
   Batch ahead_;
   std::size_t ahead_at_ = 0;
+  bool input_ended_ = false;
+  bool complete_ = false;  // all rows of the partition are stored
+  bool stopped_ = false;   // by the run condition
 };
 
 }  // namespace
