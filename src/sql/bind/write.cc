@@ -9,6 +9,7 @@
 #include "sql/bind/write_order.h"
 #include "sql/catalog/inheritance.h"
 #include "sql/catalog/routines.h"
+#include "sql/expr/row_tid.h"
 #include "sql/logical/expressions.h"
 #include "sql/state/trigger_data.h"
 
@@ -45,7 +46,7 @@ bool CallsTableUser(SessionState& session, const logical::Node& node) {
 bool TestsEarlierTid(const ExprPtr& e) {
   const auto is_tid = [](ExprPtr side) {
     while (side->kind == Expr::Kind::kCast) side = side->arguments[0];
-    return side->session != nullptr && side->session->name == "ctid";
+    return IsRowTid(*side);
   };
   const auto is_given = [](const ExprPtr& side) { return IsFixed(*side) && !HasSubquery(*side); };
   if (e->kind != Expr::Kind::kCompare && e->kind != Expr::Kind::kAny)

@@ -6,6 +6,7 @@
 
 #include "sql/catalog/extended_statistics.h"
 #include "sql/estimate/selectivity.h"
+#include "sql/expr/row_tid.h"
 #include "sql/guard.h"
 #include "sql/logical/expressions.h"
 #include "sql/state/session_state.h"
@@ -155,9 +156,24 @@ std::optional<Estimator::Subject> Estimator::SubjectOfExpression(const Expr& val
   return std::nullopt;
 }
 
+std::optional<Estimator::Subject> Estimator::SubjectOfTid(const Expr& tid) {
+  const Expr& key = *tid.arguments[0];
+  // The id of a stored key follows those of its table's columns.
+  const ExprPtr column =
+      key.arguments.empty() ? Expr::Slot(key.place.slot - 1, 0) : key.arguments[0];
+  std::optional<Subject> out = SubjectOf(*column);
+  if (!out) return out;
+  out->distribution = DistributionOf(*out->table, tid.type, nullptr);
+  out->distribution.not_null = out->distribution.unique = true;
+  out->column = -1;
+  out->bare = &tid;
+  return out;
+}
+
 std::optional<Estimator::Subject> Estimator::SubjectOf(const Expr& value) {
   if (value.kind == Expr::Kind::kConstant || value.kind == Expr::Kind::kParameter || !HasStack())
     return std::nullopt;
+  if (IsRowTid(value)) return SubjectOfTid(value);
   if (value.kind != Expr::Kind::kSlot) {
     std::optional<Subject> indexed = SubjectOfExpression(value);
     if (indexed || value.kind != Expr::Kind::kCast || !KeepsDistribution(value)) return indexed;

@@ -97,6 +97,7 @@ class Estimator {
   const TableEstimate& EstimateOf(const Table& table);
   std::optional<Subject> SubjectOf(const Expr& value);
   std::optional<Subject> SubjectOfColumn(const Source& source, const Expr& column);
+  std::optional<Subject> SubjectOfTid(const Expr& tid);
   std::optional<Subject> SubjectOfExpression(const Expr& value);
   Distribution DistributionOf(const Table& table, Oid type, const ColumnStatistics* statistics);
   /// Notes the result as an assumption if it may be another one next time. `identity`: the

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "sql/expr/collations.h"
+#include "sql/expr/row_tid.h"
 #include "sql/logical/node.h"
 #include "sql/types/type.h"
 
@@ -143,6 +144,8 @@ bool IsLeakproof(const Expr& e, const ColumnSet& columns) {
       if (IsSortKey(e)) break;
       return false;
     case kSession:
+      if (IsRowTid(e)) break;
+      return false;
     case kSubquery:
     case kArray:
     case kLet:

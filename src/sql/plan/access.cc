@@ -8,6 +8,7 @@
 #include "sql/plan/costs.h"
 #include "sql/plan/scan_costs.h"
 #include "sql/plan/scan_steps.h"
+#include "sql/plan/tid_scan.h"
 #include "sql/state/locks/schema_locks.h"
 #include "sql/state/session_state.h"
 #include "sql/types/type.h"
@@ -223,6 +224,14 @@ std::optional<Path> ChooseAccess(const ScanRequest& request, Estimator& estimato
       indexing::ShapesOfTable(scan, estimator.session().schema_locks);
   std::optional<indexing::ScanChoice> best = indexing::CheapestScan(context, shapes, conditions);
   if (!best) return std::nullopt;
+  auto by_tid = options.indexscan ? indexing::DraftTidScan(context, conditions) : nullptr;
+  // The length of a list is often a guess, so a scan that hopes to end early does not compete.
+  if (by_tid != nullptr && (best->reads_all_rows() || by_tid->estimated_rows < best->entries)) {
+    if (!request.goal.order.empty()) return std::nullopt;
+    Path path{.rows = by_tid->estimated_rows, .cost = by_tid->estimated_cost};
+    indexing::SetBuilder(request, {std::move(by_tid)}, &path);
+    return path;
+  }
   if (auto several = indexing::CheaperUnion(context, shapes, conditions, *best)) return several;
   Path path{.rows = std::max(best->rows, 1.0), .cost = best->cost, .sorted = best->order.sorted};
   indexing::SetBuilder(request,

@@ -19,11 +19,13 @@ struct ScanRequest {
   /// path's rows and cost are those for one of them. 1: it is not.
   double batch = 1;
   bool reverse_scans = true;  ///< whether all nodes can read a span from its end
+  /// Conjuncts that a later step tests. The scan may leave out rows that fail them.
+  std::span<const ExprPtr> tested_above{};
 };
 
-/// The cheapest way to read them: the whole table, spans of an index, or a union of indexes. If the
-/// goal has an order, the cheapest way that gives at least its first key; nullopt: there is none.
-/// The path refers to nothing of the request.
+/// The cheapest way to read them: the whole table, spans of an index, a union of indexes, or by
+/// ctid. If the goal has an order, the cheapest way that gives at least its first key; nullopt:
+/// there is none. The path refers to nothing of the request.
 std::optional<Path> ChooseAccess(const ScanRequest& request, Estimator& estimator,
                                  const PlannerOptions& options);
 

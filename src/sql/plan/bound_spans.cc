@@ -8,6 +8,7 @@
 #include "sql/catalog/index_key.h"
 #include "sql/catalog/inverted_layout.h"
 #include "sql/catalog/layout.h"
+#include "sql/expr/row_tid.h"
 #include "sql/plan/key_intervals.h"
 #include "sql/types/type.h"
 
@@ -129,10 +130,39 @@ class SpanCollector {
   std::vector<KeySpan> spans_;
 };
 
+std::vector<KeySpan> SpansOfTids(const TableScan& plan, const Row& values) {
+  const std::string& prefix = plan.table->prefix;
+  std::vector<std::string_view> keys;
+  for (const Bounds::Box& box : plan.bounds.boxes) {
+    const Datum& value = values[box[0].value];
+    // A subquery has spilled (Expr::lookup_type).
+    if (value.is_boolean()) return {KeySpan{.begin = prefix, .end = PrefixEnd(prefix)}};
+    for (const Datum& one :
+         value.is_array() ? std::span(value.array().elements) : std::span(&value, 1)) {
+      const Datum& tid = one.is_array() ? one.array().elements[box[0].part] : one;
+      if (!tid.is_null() && tid.text().size() > kFirstTid.size() &&
+          tid.text().starts_with(kFirstTid))
+        keys.push_back(std::string_view(tid.text()).substr(kFirstTid.size()));
+    }
+  }
+  std::ranges::sort(keys);
+  keys.erase(std::ranges::unique(keys).begin(), keys.end());
+  std::vector<KeySpan> spans;
+  spans.reserve(keys.size());
+  for (const std::string_view key : keys) {
+    std::string begin = prefix + std::string(key);
+    // The client may have written only the beginning of a key.
+    std::string end = begin + '\0';
+    spans.push_back({.begin = std::move(begin), .end = std::move(end), .single = true});
+  }
+  return spans;
+}
+
 }  // namespace
 
 std::vector<KeySpan> SpansOfBounds(const TableScan& plan, const Row& values,
                                    std::string_view zone) {
+  if (plan.by_tid) return SpansOfTids(plan, values);
   SpanCollector out(plan, values, zone);
   if (plan.bounds.empty()) out.AddBox({});
   for (const Bounds::Box& box : plan.bounds.boxes) out.AddBox(box);

@@ -12,6 +12,7 @@ namespace coterie::sql {
 namespace {
 
 std::string NameOfKeyPart(const TableScan& scan, std::size_t part) {
+  if (scan.by_tid) return "ctid";
   const int column = scan.parts[part].column;
   if (column >= 0) return scan.table->stored.columns(column).name();
   return scan.index->parts(static_cast<int>(part)).expression();
@@ -49,14 +50,15 @@ std::string TextOfBounds(const TableScan& scan) {
 std::string TableScan::Title() const {
   std::string relation = table->name();
   if (!alias.empty() && alias != relation) relation += " " + alias;
-  if (index == nullptr) return "Seq Scan on " + relation;
+  if (index == nullptr) return (by_tid ? "Tid Scan on " : "Seq Scan on ") + relation;
   return fmt::format("{}{} using {} on {}", covered ? "Index Only Scan" : "Index Scan",
                      reverse ? " Backward" : "", index->name(), relation);
 }
 
 std::vector<std::string> TableScan::Details() const {
   std::vector<std::string> out;
-  if (!bounds.empty()) out.push_back("Index Cond: " + TextOfBounds(*this));
+  if (!bounds.empty())
+    out.push_back((by_tid ? "TID Cond: " : "Index Cond: ") + TextOfBounds(*this));
   if (inverted) out.push_back("Index Cond: " + DisplayText(*inverted->shown[0]));
   if (!entry_condition.empty()) out.push_back("Index Filter: " + DisplayText(*entry_condition[0]));
   if (!condition.empty()) out.push_back("Filter: " + DisplayText(*condition[0]));

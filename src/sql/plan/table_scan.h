@@ -97,7 +97,10 @@ struct TableScan final : PlanStep<StepKind::kTableScan> {
   int version_place = -1;  ///< the same for its xmin
   Bounds bounds{};
   std::optional<InvertedSearch> inverted{};  ///< instead of the boxes of `bounds`
-  bool unique = false;   ///< the bounds name whole keys, each of one row at most
+  bool unique = false;  ///< the bounds name whole keys, each of one row at most
+  /// Each box is one test, whose value is a ctid or an array of them. In an array of records,
+  /// KeyTest::part is the ctid's field. There is no `index`.
+  bool by_tid = false;
   bool covered = false;  ///< all that is looked at is in the index
   /// Whether a step above relies on the order of its rows, or may stop before their end.
   bool ordered = false;

@@ -221,6 +221,7 @@ class TreeScanPlanner {
   ExprPtr OverMember(const ExprPtr& e, const logical::Scan& member) const {
     if (e->kind != Expr::Kind::kSlot)
       return MapArguments(e, [&](const ExprPtr& one) { return OverMember(one, member); });
+    if (e->place.slot == root_.key) return Expr::Slot(member.key, e->type, -1, e->name);
     const int column = e->place.slot - root_.first;
     if (column < 0 || column >= root_.width()) return e;
     auto out = std::make_shared<Expr>(*e);
@@ -240,6 +241,8 @@ class TreeScanPlanner {
       goal.order.push_back({OverMember(key.value, scan), key.descending, key.nulls_first});
     logical::Exprs conditions;
     for (const ExprPtr& one : conditions_) conditions.push_back(OverMember(one, scan));
+    logical::Exprs tested_above;
+    for (const ExprPtr& one : draft_->tested_above) tested_above.push_back(OverMember(one, scan));
     // Only a plain scan is looked up in batches.
     const bool plain =
         alone && draft_->tested_above.empty() && !needed_.Contains(root_.table_oid());
@@ -247,7 +250,8 @@ class TreeScanPlanner {
                               .conditions = conditions,
                               .goal = goal,
                               .batch = plain ? request_.batch : 1,
-                              .reverse_scans = request_.reverse_scans};
+                              .reverse_scans = request_.reverse_scans,
+                              .tested_above = tested_above};
     return ChooseAccess(request, rewriter_.estimator, rewriter_.options);
   }
 

@@ -5,6 +5,7 @@
 #include <string>
 #include <utility>
 
+#include "sql/expr/row_tid.h"
 #include "sql/run/execution.h"
 #include "sql/state/session_state.h"
 #include "sql/types/hashing/value_hash.h"
@@ -13,10 +14,6 @@
 namespace coterie::sql {
 
 namespace {
-
-/// Every ctid sorts between (0,1) and (0,2). A program that reads a table by ranges of blocks
-/// therefore gets all rows once, in its first range.
-constexpr std::string_view kFirstTid("\0\0\0\0\0\1", 6);
 
 SqlResult<Datum> TidOfPrimaryKey(std::span<const Datum> arguments, Execution& /*execution*/) {
   const Array& record = arguments[0].array();

@@ -16,7 +16,8 @@ inline void CountScan(SessionState& session, const TableScan& plan, std::uint64_
     return usage.CountIndexScan(plan.index->oid(), scans, records, plan.covered ? 0 : records);
   const bool by_key = !plan.bounds.empty() || plan.ordered;
   const catalog::Index* const primary = by_key ? plan.table->primary() : nullptr;
-  if (primary == nullptr) return usage.CountSeqScan(plan.table->oid(), scans, records);
+  if (primary == nullptr)
+    return usage.CountSeqScan(plan.table->oid(), plan.by_tid ? 0 : scans, records);
   usage.CountIndexScan(primary->oid(), scans, records, records);
 }
 
