@@ -190,7 +190,7 @@ Task<SqlStatus> Definer::AlterTable(const PgQuery__AlterTableStmt* s) {
     }
   }
   if (changes_types) {
-    for (const Oid table : drafts.TreeOf(oid)) COT_CO_TRY(CheckNewTypes(drafts, table));
+    for (const Oid table : drafts.TreeOf(oid)) COT_CO_TRY(FinishNewTypes(drafts, table));
   }
   co_return co_await drafts.Finish(cascade);
 }

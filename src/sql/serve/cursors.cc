@@ -88,6 +88,19 @@ void AddWithAncestors(const TablePtr& table, const Catalog& catalog, std::set<Oi
   out->merge(seen);
 }
 
+/// Whether a plan for the table as it was can go on reading it.
+bool HasSameRows(const Table& was, const Table& is) {
+  for (int i = 0; i < std::min(was.stored.columns_size(), is.stored.columns_size()); ++i) {
+    const catalog::Column& before = was.stored.columns(i);
+    const catalog::Column& now = is.stored.columns(i);
+    if (!now.dropped() && (now.type() != before.type() || now.modifier() != before.modifier() ||
+                           now.collation() != before.collation())) {
+      return false;
+    }
+  }
+  return is.prefix == was.prefix;
+}
+
 SqlStatus CheckNoneUsed(const TableUses& uses, const std::set<Oid>& tables,
                         const Catalog& catalog) {
   for (const auto& [oid, use] : uses) {
@@ -130,7 +143,7 @@ SqlStatus CheckTablesInUse(const SessionState& session, const Catalog& before,
   std::set<Oid> replaced;
   std::set<Oid> altered;
   for (const auto& [was, is] : session.catalog->TablesChangedSince(before)) {
-    const bool same_rows = was != nullptr && is != nullptr && is->prefix == was->prefix;
+    const bool same_rows = was != nullptr && is != nullptr && HasSameRows(*was, *is);
     if (!same_rows) AddWithAncestors(was, before, &replaced);
     if (same_rows && !alters) continue;
     AddWithAncestors(was, before, &altered);

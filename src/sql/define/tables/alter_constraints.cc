@@ -28,13 +28,6 @@ catalog::Index* ConstraintIndexNamed(catalog::Relation* table, std::string_view 
   return index != nullptr && index->constraint() ? index : nullptr;
 }
 
-void ValidateCheck(Definer& definer, const catalog::Check& check, TableDraft* draft) {
-  Violation violation = ViolationOf(check, draft->table, definer.OnlyNameOf(draft->table));
-  if (check.has_bindings())
-    violation.bindings = BindingsWithTable(check.bindings(), draft->table, definer.current());
-  draft->todo.checks.push_back(std::move(violation));
-}
-
 SqlStatus PassOnCheck(TableDrafts& drafts, Oid parent, const catalog::Check& check) {
   COT_TRY(CheckStack());
   for (const Oid oid : drafts.ChildrenOf(parent)) {
@@ -103,6 +96,13 @@ SqlStatus DropCheckInTree(const AlterCommand& c, Oid oid) {
 }
 
 }  // namespace
+
+void ValidateCheck(Definer& definer, const catalog::Check& check, TableDraft* draft) {
+  Violation violation = ViolationOf(check, draft->table, definer.OnlyNameOf(draft->table));
+  if (check.has_bindings())
+    violation.bindings = BindingsWithTable(check.bindings(), draft->table, definer.current());
+  draft->todo.checks.push_back(std::move(violation));
+}
 
 std::set<Oid> ConstraintOidsOf(const catalog::Relation& table) {
   std::set<Oid> out;

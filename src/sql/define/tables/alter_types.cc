@@ -4,12 +4,19 @@
 #include <algorithm>
 #include <utility>
 
+#include "sql/catalog/building.h"
 #include "sql/catalog/inverted_layout.h"
 #include "sql/define/clauses.h"
+#include "sql/define/indexes/exclusion.h"
+#include "sql/define/indexes/index_collations.h"
+#include "sql/define/indexes/index_parts.h"
 #include "sql/define/tables/table_commands.h"
+#include "sql/define/tables/widening.h"
+#include "sql/logical/expressions.h"
 #include "sql/parse/columns.h"
 #include "sql/parse/fields.h"
 #include "sql/parse/parser.h"
+#include "sql/state/binding_scope.h"
 #include "sql/types/type.h"
 
 namespace coterie::sql {
@@ -25,8 +32,9 @@ std::vector<Oid> TableAndReferencing(const Catalog& catalog, Oid table) {
   return out;
 }
 
-/// What rests on a column that has a new type.
-SqlStatus FollowNewType(TableDrafts& drafts, int at, TableDraft* draft) {
+/// What rests on a column that has a new type. `compares_alike`: the same values are equal as
+/// before.
+SqlStatus FollowNewType(TableDrafts& drafts, int at, bool compares_alike, TableDraft* draft) {
   Definer& definer = drafts.definer();
   const catalog::Relation& table = draft->table;
   const catalog::Column& column = table.columns(at);
@@ -45,6 +53,7 @@ SqlStatus FollowNewType(TableDrafts& drafts, int at, TableDraft* draft) {
     COT_TRY(Definer::SetSequenceType(column.type(), sequence.mutable_sequence()));
     COT_TRY(definer.Save(std::move(sequence)));
   }
+  if (compares_alike) return {};
   // USING may change the values on either side of a foreign key.
   for (const Oid oid : TableAndReferencing(definer.current(), table.oid())) {
     const catalog::Relation& child = drafts.Peek(oid);
@@ -88,7 +97,6 @@ SqlStatus ChangeTypeIn(const AlterCommand& c, Binder::TypeRef type, const std::s
   COT_ASSIGN(const Oid collation,
              definer.NewBinder().FindCollation(c.written.def->column_def->coll_clause, type.type));
   column.set_collation(collation);
-  column.clear_missing();
   column.clear_storage();
   column.clear_compression();
   SqlResult<ExprPtr> value =
@@ -100,9 +108,96 @@ SqlStatus ChangeTypeIn(const AlterCommand& c, Binder::TypeRef type, const std::s
                                        column.name(), definer.NameOf(type.type)));
   }
   COT_TRY(value);
+  const catalog::Column& old = draft->old->stored.columns(at);
+  const bool keeps_values =
+      KeepsStoredValues(**value, at, {.type = old.type(), .modifier = old.modifier()},
+                        definer.session().settings.frequent().time_zone, names);
   draft->todo.values.emplace_back(at, std::move(*value));
-  draft->todo.rebuild = true;
-  return FollowNewType(c.drafts, at, draft);
+  if (!keeps_values) {
+    column.clear_missing();
+    draft->todo.rebuild = true;
+  }
+  const bool compares_alike =
+      keeps_values && collation == old.collation() && KeepsStoredKeys(old.type(), type.type, names);
+  return FollowNewType(c.drafts, at, compares_alike, draft);
+}
+
+/// The columns, from 0, that keep their values but get another type or collation. A new modifier
+/// alone changes the result of no expression.
+struct RelabeledColumns {
+  ColumnSet all{};
+  ColumnSet with_new_keys{};
+};
+
+/// One that cannot be bound counts, so that using it reports the error.
+bool ReadsAnyColumn(Definer& definer, const TablePtr& table, const catalog::Bindings* bindings,
+                    const std::string& text, const ColumnSet& columns) {
+  if (text.empty()) return false;
+  const BindingScope scope(definer.session(), bindings);
+  const SqlResult<ExprPtr> value = definer.NewBinder().BindOver(table, text, 0);
+  return !value || ColumnsOf(**value).Intersects(columns);
+}
+
+/// All of an index's definition that decides its entries. A collation does so by its sort keys.
+std::string EntryRulesOf(catalog::Index index) {
+  for (catalog::IndexPart& part : *index.mutable_parts()) part.clear_collation();
+  return index.SerializeAsString();
+}
+
+/// Adapts the index to the columns, and has it built again unless its entries stay the same.
+SqlStatus RelabelIndex(Definer& definer, const RelabeledColumns& columns, TableDraft* draft,
+                       catalog::Index* index) {
+  const auto reads = [&](const std::string& text) {
+    return ReadsAnyColumn(definer, draft->old, BindingsOf(*index), text, columns.all);
+  };
+  bool is_stale = reads(index->predicate());
+  ColumnSet keys;
+  for (const catalog::IndexPart& part : index->parts()) {
+    if (part.column() != 0) keys.Add(static_cast<int>(part.column()) - 1);
+    is_stale = is_stale || reads(part.expression());
+  }
+  if (!is_stale && !keys.Intersects(columns.all)) return {};
+  catalog::Relation alone = draft->table;
+  alone.clear_indexes();
+  *alone.add_indexes() = *index;
+  COT_TRY(RenewOperatorClasses(definer, &alone));
+  COT_TRY(RenewExclusionOperators(definer, &alone));
+  COT_TRY(CollateIndexes(definer, /*rebuilds=*/true, &alone));
+  is_stale = is_stale || keys.Intersects(columns.with_new_keys) ||
+             EntryRulesOf(alone.indexes(0)) != EntryRulesOf(*index);
+  if (is_stale && (index->primary() || IsBuilding(*index))) {
+    draft->todo.rebuild = true;
+    return {};
+  }
+  *index = alone.indexes(0);
+  if (!is_stale) return {};
+  COT_TRY(definer.work().EndStorage(index->storage()));
+  index->clear_storage();
+  draft->todo.indexes.insert(index->oid());
+  return {};
+}
+
+/// Does for the indexes and checks what a rewrite would, unless there is one.
+SqlStatus FollowRelabeledColumns(Definer& definer, TableDraft* draft) {
+  if (draft->todo.rebuild) return {};
+  RelabeledColumns columns;
+  for (int i = 0; i < draft->old->stored.columns_size(); ++i) {
+    const catalog::Column& was = draft->old->stored.columns(i);
+    const catalog::Column& is = draft->table.columns(i);
+    if (is.dropped() || (is.type() == was.type() && is.collation() == was.collation())) continue;
+    columns.all.Add(i);
+    if (!KeepsStoredKeys(was.type(), is.type(), definer.names())) columns.with_new_keys.Add(i);
+  }
+  if (columns.all.empty()) return {};
+  for (catalog::Index& index : *draft->table.mutable_indexes()) {
+    if (index.storage() != 0) COT_TRY(RelabelIndex(definer, columns, draft, &index));
+  }
+  for (const catalog::Check& check : draft->table.checks()) {
+    if (!check.not_valid() &&
+        ReadsAnyColumn(definer, draft->old, BindingsOf(check), check.expression(), columns.all))
+      ValidateCheck(definer, check, draft);
+  }
+  return {};
 }
 
 }  // namespace
@@ -134,9 +229,9 @@ SqlStatus AlterColumnType(const AlterCommand& c) {
   return {};
 }
 
-SqlStatus CheckNewTypes(TableDrafts& drafts, Oid oid) {
+SqlStatus FinishNewTypes(TableDrafts& drafts, Oid oid) {
   Definer& definer = drafts.definer();
-  const TableDraft& draft = drafts.Open(oid);
+  TableDraft& draft = drafts.Open(oid);
   const Table now(draft.table);
   for (const auto& [at, value] : draft.todo.values) {
     const catalog::Column& column = draft.table.columns(at);
@@ -152,7 +247,7 @@ SqlStatus CheckNewTypes(TableDrafts& drafts, Oid oid) {
         COT_TRY(definer.CheckComparable(key, child, drafts.Peek(key.table())));
     }
   }
-  return {};
+  return FollowRelabeledColumns(definer, &draft);
 }
 
 }  // namespace coterie::sql

@@ -63,10 +63,13 @@ Definer::Done AlterSetIdentity(const AlterCommand* command);
 
 // alter_types.cc
 SqlStatus AlterColumnType(const AlterCommand& command);
-/// Whether defaults and foreign keys fit the new types, once all commands are applied.
-SqlStatus CheckNewTypes(TableDrafts& drafts, Oid table);
+/// Once all commands are applied, checks that defaults and foreign keys fit the new types, and
+/// decides which indexes and checks must follow them.
+SqlStatus FinishNewTypes(TableDrafts& drafts, Oid table);
 
 // alter_constraints.cc
+/// Has the existing rows tested when the drafts are finished.
+void ValidateCheck(Definer& definer, const catalog::Check& check, TableDraft* draft);
 /// The OIDs of its indexes, checks and foreign keys.
 std::set<Oid> ConstraintOidsOf(const catalog::Relation& table);
 /// Gives the descendants the constraints and indexes that are not among `before`.
