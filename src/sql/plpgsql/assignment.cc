@@ -8,7 +8,6 @@
 
 #include "sql/plpgsql/compiler.h"
 #include "sql/plpgsql/interpreter.h"
-#include "sql/plpgsql/shortcuts.h"
 #include "sql/state/node_memory.h"
 #include "sql/types/names.h"
 #include "sql/types/subscripts.h"
@@ -353,17 +352,17 @@ bool Interpreter::Try(const op::Assign& assign) {
   const Variable& variable = program_.variable(assign.target.variable);
   const Oid type = variable.type.type;
   if ((type == type_oid::kBool || type == type_oid::kInt4 || type == type_oid::kInt8) &&
-      binding->type.type == type && !variable.not_null &&
-      EvaluateDirectly(*binding->value[0], values_, &At(assign.target.variable))) {
+      binding->type.type == type && !variable.not_null && binding->elementary &&
+      x_->TryAssign(*binding->value[0], &At(assign.target.variable))) {
     return true;
   }
   const std::optional<Location> at = Located(assign.target);
   if (!at || binding->wanted != WantedAt(*at) || !Takes(*at, binding->type)) return false;
   const bool appends = AppendsInPlace(*binding, *at);
-  const std::vector<ExprPtr>& expression = appends ? binding->element->value : binding->value;
+  const Binding& source = appends ? *binding->element : *binding;
   Value value{.type = binding->type};
-  if (!EvaluateDirectly(*expression[0], values_, &value.datum)) {
-    const bool computed = x_->TryInTurn(expression, Frame{.row = &no_row_}, &computed_);
+  if (!source.elementary || !x_->TryAssign(*source.value[0], &value.datum)) {
+    const bool computed = x_->TryInTurn(source.value, Frame{.row = &no_row_}, &computed_);
     // What it has learned of an array holds only until a variable changes.
     if (!x_->lists.empty() || x_->system_rows != nullptr) x_->Reset();
     if (!computed) return false;

@@ -7,6 +7,7 @@
 #include "sql/bind/binder.h"
 #include "sql/catalog/collations.h"
 #include "sql/guard.h"
+#include "sql/run/execution.h"
 #include "sql/state/offloader.h"
 
 namespace coterie::sql::plpgsql {
@@ -54,9 +55,12 @@ BindingPtr SimpleBinding(Binding binding, ExprPtr value, EnvironmentPtr environm
       value->arguments[0]->kind == Expr::Kind::kParameter) {
     binding.array = value->arguments[0]->place.slot;
     const ExprPtr& element = value->arguments[1];
-    binding.element = std::make_shared<const Binding>(
-        Binding{.value = {element}, .waits = HasRoutineCall(*element)});
+    binding.element =
+        std::make_shared<const Binding>(Binding{.value = {element},
+                                                .waits = HasRoutineCall(*element),
+                                                .elementary = IsElementary(*element)});
   }
+  binding.elementary = IsElementary(*value);
   binding.value.push_back(std::move(value));
   return std::make_shared<const Binding>(std::move(binding));
 }

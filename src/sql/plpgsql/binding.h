@@ -47,7 +47,8 @@ struct Binding {
   // A simple expression, whose parameters are the routine's variables themselves.
   std::vector<ExprPtr> value{};  ///< one; none: it is `statement`
   TypeRef type{};
-  bool waits = false;  ///< it calls a routine
+  bool waits = false;       ///< it calls a routine
+  bool elementary = false;  ///< see IsElementary
   /// If it appends an element to an array variable: that variable, and the element's expression.
   int array = kNone;
   std::shared_ptr<const Binding> element{};

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <array>
+#include <memory>
 #include <utility>
 
 #include "base/knob.h"
@@ -10,6 +11,7 @@
 #include "sql/run/constraints/type_checks.h"
 #include "sql/run/costly_calls.h"
 #include "sql/run/execution.h"
+#include "sql/run/integer_operations.h"
 #include "sql/run/spill/value_set.h"
 #include "sql/types/forms.h"
 #include "sql/types/names.h"
@@ -22,18 +24,51 @@ namespace {
 
 using Kind = Expr::Kind;
 
+/// A condition's value. Like integers, conditions pass between operators without a Datum.
+enum class Verdict : std::uint8_t { kFalse, kTrue, kNull };
+
+Verdict ToVerdict(bool holds) { return holds ? Verdict::kTrue : Verdict::kFalse; }
+Verdict ToVerdict(const Datum& value) {
+  return value.is_null() ? Verdict::kNull : ToVerdict(value.boolean());
+}
+
+/// The value of a constant, a variable or a column; null: it is another expression.
+[[gnu::always_inline]] inline const Datum* FindLeaf(const Expr& e, const Frame& frame,
+                                                    const Execution& x) {
+  if (e.kind == Kind::kParameter) return &x.parameters[static_cast<std::size_t>(e.place.slot)];
+  if (e.kind == Kind::kConstant) return &e.value;
+  if (e.kind == Kind::kBound) return &x.bound[e.place.slot];
+  if (e.kind != Kind::kSlot) return nullptr;
+  const Frame* at = &frame;
+  for (int depth = e.place.depth; depth > 0; --depth) at = at->outer;
+  return &(*at->row)[static_cast<std::size_t>(e.place.slot)];
+}
+
+const Datum& PartOfValue(const Expr& e, const Datum& whole, const Frame& frame, Execution& x);
+bool ComputeInteger(const Expr& e, const Frame& frame, Execution& x, std::int64_t* out);
+Verdict EvaluateCondition(const Expr& e, const Frame& frame, Execution& x);
+
 /// The value where it is kept, or in `scratch`: comparing two texts copies neither.
 const Datum& Look(const Expr& e, const Frame& frame, Execution& x, Datum& scratch) {
-  if (e.kind == Kind::kConstant) return e.value;
-  if (e.kind == Kind::kParameter) return x.parameters[static_cast<std::size_t>(e.place.slot)];
-  if (e.kind == Kind::kBound) return x.bound[e.place.slot];
-  if (e.kind == Kind::kSlot) {
-    const Frame* at = &frame;
-    for (int depth = e.place.depth; depth > 0; --depth) at = at->outer;
-    return (*at->row)[static_cast<std::size_t>(e.place.slot)];
+  if (const Datum* const leaf = FindLeaf(e, frame, x)) return *leaf;
+  if ((e.kind == Kind::kField || e.kind == Kind::kSubscript) && HasStack()) {
+    if (const Datum* const whole = FindLeaf(*e.arguments[0], frame, x))
+      return PartOfValue(e, *whole, frame, x);
   }
   scratch = Evaluate(e, frame, x);
   return scratch;
+}
+
+bool UnboxInteger(const Datum& value, std::int64_t* out) {
+  if (!value.is_null()) *out = value.integer();
+  return !value.is_null();
+}
+
+/// False: it is NULL, or the evaluation has stopped.
+[[gnu::always_inline]] inline bool EvaluateInteger(const Expr& e, const Frame& frame, Execution& x,
+                                                   std::int64_t* out) {
+  const Datum* const leaf = FindLeaf(e, frame, x);
+  return leaf != nullptr ? UnboxInteger(*leaf, out) : ComputeInteger(e, frame, x, out);
 }
 
 Datum Take(SqlResult<Datum> result, Execution& x) {
@@ -59,6 +94,43 @@ Datum NullAfterEffects(const Expr& e, std::size_t at, const Frame& frame, Execut
     if (!x.stopped() && (IsVolatile(*later) || HasRoutineCall(*later))) Evaluate(*later, frame, x);
   }
   return {};
+}
+
+bool IsIntegerArithmetic(const Expr& e) {
+  if (e.kind == Kind::kCast) return IsPlainInteger(e.type) && IsPlainInteger(e.compared);
+  return e.kind == Kind::kCall &&
+         IntegerOperationOf(e.call.function->oid) != IntegerOperation::kNone;
+}
+
+/// Leaves a rare case, and the wording of its error, to the function or the cast itself.
+[[gnu::noinline]] bool ApplyToIntegers(const Expr& e, std::int64_t a, std::int64_t b, Execution& x,
+                                       std::int64_t* out) {
+  return UnboxInteger(Take(Apply(e, std::array{Datum(a), Datum(b)}, x.call), x), out);
+}
+
+[[gnu::noinline]] bool LookAtInteger(const Expr& e, const Frame& frame, Execution& x,
+                                     std::int64_t* out) {
+  Datum scratch;
+  const Datum& value = Look(e, frame, x, scratch);
+  return !x.stopped() && UnboxInteger(value, out);
+}
+
+bool ComputeInteger(const Expr& e, const Frame& frame, Execution& x, std::int64_t* out) {
+  if (!IsIntegerArithmetic(e) || !HasStack()) return LookAtInteger(e, frame, x, out);
+  const IntegerOperation operation =
+      e.kind == Kind::kCast ? IntegerOperation::kNone : IntegerOperationOf(e.call.function->oid);
+  x.Spend(Execution::kStepWork);
+  std::int64_t a = 0, b = 0;
+  if (!EvaluateInteger(*e.arguments[0], frame, x, &a)) {
+    NullAfterEffects(e, 0, frame, x);
+    return false;
+  }
+  *out = a;
+  if (operation != IntegerOperation::kNone) {
+    if (!EvaluateInteger(*e.arguments[1], frame, x, &b)) return false;
+    if (!TryIntegerOperation(operation, a, b, out)) return ApplyToIntegers(e, a, b, x, out);
+  }
+  return FitsPlainInteger(e.type, *out) || ApplyToIntegers(e, a, b, x, out);
 }
 
 /// A sum, difference or product of numerics. Short ones are neither copied nor checked for cost.
@@ -129,6 +201,7 @@ Datum EvaluateComparison(const Expr& e, const Frame& frame, Execution& x) {
       const std::int64_t a = left.integer(), b = right.integer();
       return Datum(Holds(e.comparison, a < b ? -1 : static_cast<int>(a > b)));
     }
+    if (left.is_text()) x.Spend(left.text().size());
     return Datum(Holds(e.comparison, Compare(e.compared, left, right)));
   }
   const bool distinct = left.is_null() || right.is_null() ? left.is_null() != right.is_null()
@@ -137,18 +210,39 @@ Datum EvaluateComparison(const Expr& e, const Frame& frame, Execution& x) {
 }
 
 /// AND and OR [PG15 §9.1]: `decides` is the value that settles it.
-Datum EvaluateLogic(const Expr& e, const Frame& frame, Execution& x, bool decides) {
-  bool unknown = false;
+Verdict EvaluateLogic(const Expr& e, const Frame& frame, Execution& x, bool decides) {
+  Verdict out = ToVerdict(!decides);
   for (const ExprPtr& argument : e.arguments) {
-    const Datum value = Evaluate(*argument, frame, x);
-    if (x.stopped()) return {};
-    if (value.is_null()) {
-      unknown = true;
-    } else if (value.boolean() == decides) {
-      return Datum(decides);
-    }
+    const Verdict one = EvaluateCondition(*argument, frame, x);
+    if (one == ToVerdict(decides) || x.stopped()) return one;
+    if (one == Verdict::kNull) out = one;
   }
-  return unknown ? Datum() : Datum(!decides);
+  return out;
+}
+
+bool IsUnboxedCondition(const Expr& e) {
+  if (e.kind == Kind::kCompare) return IsPlainInteger(e.compared);
+  return e.kind == Kind::kAnd || e.kind == Kind::kOr || e.kind == Kind::kNot;
+}
+
+/// kNull also if the evaluation has stopped.
+Verdict EvaluateCondition(const Expr& e, const Frame& frame, Execution& x) {
+  if (!IsUnboxedCondition(e) || !HasStack()) {
+    if (const Datum* const leaf = FindLeaf(e, frame, x)) return ToVerdict(*leaf);
+    const Datum value = Evaluate(e, frame, x);
+    return x.stopped() ? Verdict::kNull : ToVerdict(value);
+  }
+  x.Spend(Execution::kStepWork);
+  if (e.kind == Kind::kNot) {
+    const Verdict inner = EvaluateCondition(*e.arguments[0], frame, x);
+    return inner == Verdict::kNull ? inner : ToVerdict(inner == Verdict::kFalse);
+  }
+  if (e.kind != Kind::kCompare) return EvaluateLogic(e, frame, x, e.kind == Kind::kOr);
+  std::int64_t a = 0, b = 0;
+  const bool has_left = EvaluateInteger(*e.arguments[0], frame, x, &a);
+  if (!has_left && x.stopped()) return Verdict::kNull;
+  if (!EvaluateInteger(*e.arguments[1], frame, x, &b) || !has_left) return Verdict::kNull;
+  return ToVerdict(Holds(e.comparison, a < b ? -1 : static_cast<int>(a > b)));
 }
 
 Datum EvaluateTest(const Expr& e, const Frame& frame, Execution& x) {
@@ -172,19 +266,17 @@ Datum EvaluateTest(const Expr& e, const Frame& frame, Execution& x) {
       return Datum(!is(true));
     case Kind::kIsFalse:
       return Datum(is(false));
-    case Kind::kIsNotFalse:
-      return Datum(!is(false));
     default:
-      return value.is_null() ? Datum() : Datum(!value.boolean());
+      return Datum(!is(false));
   }
 }
 
 Datum EvaluateCase(const Expr& e, const Frame& frame, Execution& x) {
   std::size_t i = 0;
   for (; i + 1 < e.arguments.size(); i += 2) {
-    const Datum condition = Evaluate(*e.arguments[i], frame, x);
+    const Verdict condition = EvaluateCondition(*e.arguments[i], frame, x);
     if (x.stopped()) return {};
-    if (!condition.is_null() && condition.boolean()) return Evaluate(*e.arguments[i + 1], frame, x);
+    if (condition == Verdict::kTrue) return Evaluate(*e.arguments[i + 1], frame, x);
   }
   return i < e.arguments.size() ? Evaluate(*e.arguments[i], frame, x) : Datum();
 }
@@ -241,35 +333,40 @@ Datum EvaluateArray(const Expr& e, const Frame& frame, Execution& x) {
   return Datum(std::move(out));
 }
 
-/// a[1][2]: NULL outside of it, or with another number of subscripts.
-Datum EvaluateSubscript(const Expr& e, const Frame& frame, Execution& x) {
-  const Datum array = Evaluate(*e.arguments[0], frame, x);
+/// a[1][2]: null outside of it, or with another number of subscripts.
+const Datum* FindElement(const Expr& e, const Datum& array, const Frame& frame, Execution& x) {
   std::size_t at = 0;
   for (std::size_t i = 1; i < e.arguments.size(); ++i) {
-    const Datum index = Evaluate(*e.arguments[i], frame, x);
-    if (x.stopped() || array.is_null() || index.is_null()) return {};
+    std::int64_t index = 0;
+    if (!EvaluateInteger(*e.arguments[i], frame, x, &index) || array.is_null()) return nullptr;
     const std::vector<Array::Dimension>& sizes = array.array().dimensions;
-    if (sizes.size() + 1 != e.arguments.size()) return {};
-    const std::int64_t offset = index.integer() - sizes[i - 1].lower;
-    if (offset < 0 || offset >= sizes[i - 1].length) return {};
+    if (sizes.size() + 1 != e.arguments.size()) return nullptr;
+    const std::int64_t offset = index - sizes[i - 1].lower;
+    if (offset < 0 || offset >= sizes[i - 1].length) return nullptr;
     at = at * static_cast<std::size_t>(sizes[i - 1].length) + static_cast<std::size_t>(offset);
   }
-  return x.stopped() ? Datum() : array.array().elements[at];
+  return &array.array().elements[at];
 }
 
-Datum EvaluateField(const Expr& e, const Frame& frame, Execution& x) {
-  const Datum record = Evaluate(*e.arguments[0], frame, x);
-  if (x.stopped() || record.is_null()) return {};
+const Datum* FindRecordField(const Expr& e, const Datum& record, Execution& x) {
+  if (record.is_null()) return nullptr;
   // The type may have been altered since the value was stored in another session's table.
   const Array& fields = record.array();
   const auto at = static_cast<std::size_t>(e.place.slot);
   if (at < fields.elements.size() && (at >= fields.fields.size() || fields.fields[at] == e.type ||
                                       FormOf(fields.fields[at]) == FormOf(e.type))) {
-    return fields.elements[at];
+    return &fields.elements[at];
   }
   x.Fail({.state = "42804",
           .message = fmt::format("attribute {} of the record has the wrong type", at + 1)});
-  return {};
+  return nullptr;
+}
+
+const Datum& PartOfValue(const Expr& e, const Datum& whole, const Frame& frame, Execution& x) {
+  static const Datum null;
+  const Datum* const part =
+      e.kind == Kind::kField ? FindRecordField(e, whole, x) : FindElement(e, whole, frame, x);
+  return part != nullptr ? *part : null;
 }
 
 /// Whether it asks if a value is in a list that is the same for all rows.
@@ -412,14 +509,14 @@ Datum EvaluateLet(const Expr& e, const Frame& frame, Execution& x) {
 }
 
 Datum EvaluateByKind(const Expr& e, const Frame& frame, Execution& x) {
+  if (std::int64_t number = 0; IsIntegerArithmetic(e))
+    return ComputeInteger(e, frame, x, &number) ? Datum(number) : Datum();
   switch (e.kind) {
     case Kind::kConstant:
     case Kind::kParameter:
     case Kind::kBound:
-    case Kind::kSlot: {
-      Datum unused;
-      return Look(e, frame, x, unused);
-    }
+    case Kind::kSlot:
+      return *FindLeaf(e, frame, x);
     case Kind::kCall:
       return e.call.function->volatility == 'v' ? EvaluateVolatileCall(e, frame, x)
                                                 : EvaluateCall(e, frame, x);
@@ -427,17 +524,18 @@ Datum EvaluateByKind(const Expr& e, const Frame& frame, Execution& x) {
       return EvaluateSessionCall(e, frame, x);
     case Kind::kCheck:
       return EvaluateCheck(e, frame, x);
+    case Kind::kCast:
+      return EvaluateCast(e, frame, x);
     case Kind::kCompare:
     case Kind::kIsDistinct:
     case Kind::kIsNotDistinct:
-      return EvaluateComparison(e, frame, x);
-    case Kind::kCast:
-      return EvaluateCast(e, frame, x);
     case Kind::kAnd:
-      return EvaluateLogic(e, frame, x, false);
     case Kind::kOr:
-      return EvaluateLogic(e, frame, x, true);
-    case Kind::kNot:
+    case Kind::kNot: {
+      if (!IsUnboxedCondition(e)) return EvaluateComparison(e, frame, x);
+      const Verdict verdict = EvaluateCondition(e, frame, x);
+      return verdict == Verdict::kNull ? Datum() : Datum(verdict == Verdict::kTrue);
+    }
     case Kind::kIsNull:
     case Kind::kIsNotNull:
     case Kind::kIsTrue:
@@ -455,9 +553,10 @@ Datum EvaluateByKind(const Expr& e, const Frame& frame, Execution& x) {
     case Kind::kRecord:
       return EvaluateArray(e, frame, x);
     case Kind::kSubscript:
-      return EvaluateSubscript(e, frame, x);
-    case Kind::kField:
-      return EvaluateField(e, frame, x);
+    case Kind::kField: {
+      const Datum whole = Evaluate(*e.arguments[0], frame, x);
+      return x.stopped() ? Datum() : PartOfValue(e, whole, frame, x);
+    }
     case Kind::kAny:
     case Kind::kAll:
       return EvaluateQuantified(e, frame, x);
@@ -472,7 +571,48 @@ Datum EvaluateByKind(const Expr& e, const Frame& frame, Execution& x) {
   std::unreachable();
 }
 
+/// Assigning a Datum visits both variants, which costs more than the arithmetic. A number or a
+/// Boolean has nothing to destroy.
+template <class Scalar>
+void OverwriteDatum(Datum* target, Scalar value) {
+  if (!target->is_integer() && !target->is_boolean() && !target->is_null()) std::destroy_at(target);
+  std::construct_at(target, value);
+}
+
 }  // namespace
+
+bool IsElementary(const Expr& e) {
+  const bool fits = e.kind == Kind::kConstant || e.kind == Kind::kParameter ||
+                    e.kind == Kind::kField || e.kind == Kind::kSubscript ||
+                    e.kind == Kind::kIsNull || e.kind == Kind::kIsNotNull ||
+                    (e.kind == Kind::kCompare && e.compared == type_oid::kText) ||
+                    IsUnboxedCondition(e) || IsIntegerArithmetic(e);
+  return fits && HasStack() &&
+         std::ranges::all_of(e.arguments, [](const ExprPtr& one) { return IsElementary(*one); });
+}
+
+bool Execution::TryAssign(const Expr& e, Datum* out) {
+  if (is_tired()) return false;
+  const Frame frame{.row = &parameters};
+  held = 0;
+  if (e.type == type_oid::kBool) {
+    if (const Verdict verdict = EvaluateCondition(e, frame, *this); verdict != Verdict::kNull) {
+      OverwriteDatum(out, verdict == Verdict::kTrue);
+      return true;
+    }
+  } else if (std::int64_t n = 0; IsPlainInteger(e.type) && EvaluateInteger(e, frame, *this, &n)) {
+    OverwriteDatum(out, n);
+    return true;
+  }
+  Datum scratch;
+  const Datum& value = Look(e, frame, *this, scratch);
+  if (stopped()) {
+    Forget();
+    return false;
+  }
+  *out = value;
+  return true;
+}
 
 Datum Evaluate(const Expr& e, const Frame& frame, Execution& x) {
   if (!e.arguments.empty() && !HasStack()) {

@@ -104,6 +104,9 @@ class Execution {
   bool TryInTurn(const std::vector<ExprPtr>& expressions, const Frame& frame, Row* out);
   /// The same, and waits for what has to be waited for. Errors: those of the expressions.
   runtime::Task<SqlStatus> Compute(const std::vector<ExprPtr>* expressions, Frame frame, Row* out);
+  /// Like TryInTurn for one expression, without preparing for anything that it cannot do. `out` may
+  /// be a parameter, and stays as it is if the result is false. Requires: IsElementary.
+  bool TryAssign(const Expr& expression, Datum* out);
   /// Leaves the rows for which the only condition holds, if there is one: NULL is no. `outer`: of
   /// the queries around.
   runtime::Task<SqlStatus> Filter(const std::vector<ExprPtr>* condition, const Frame* outer,
@@ -291,5 +294,9 @@ class BufferMemory {
 /// Its value for a row. Does not suspend: what cannot be had so (a subquery's answer, the next of a
 /// sequence) it asks `execution` for, and is to be called again; see Execution::Compute.
 Datum Evaluate(const Expr& expression, const Frame& frame, Execution& execution);
+
+/// Whether it only reads, compares and does integer arithmetic on parameters and constants, so that
+/// it has no effects and never waits.
+bool IsElementary(const Expr& expression);
 
 }  // namespace coterie::sql
