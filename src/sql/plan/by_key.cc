@@ -87,7 +87,7 @@ bool ChangesOneTable(const Plan& plan) {
 const TableScan* FoundByKey(const LockRows& plan) {
   const auto* const found = dynamic_cast<const TableScan*>(plan.inner.get());
   const bool alone = found != nullptr && IsByKey(*found) && HasOneKey(found->bounds) &&
-                     !found->is_secondary() && found->condition.empty();
+                     !found->by_tid && found->index->primary() && found->condition.empty();
   if (!alone || plan.targets.size() != 1) return nullptr;
   const RowLockTarget& target = plan.targets.front();
   const bool waits =

@@ -227,7 +227,7 @@ bool IsUnboxedCondition(const Expr& e) {
 
 /// kNull also if the evaluation has stopped.
 Verdict EvaluateCondition(const Expr& e, const Frame& frame, Execution& x) {
-  if (!IsUnboxedCondition(e) || !HasStack()) {
+  if (!IsUnboxedCondition(e) || (!HasStack() && !e.arguments.empty())) {
     if (const Datum* const leaf = FindLeaf(e, frame, x)) return ToVerdict(*leaf);
     const Datum value = Evaluate(e, frame, x);
     return x.stopped() ? Verdict::kNull : ToVerdict(value);
