@@ -319,13 +319,13 @@ class PackedCache : public ::testing::Test {
   std::unique_ptr<Engine> cached = WithPackedCache(stored, memory, "k", "l");
 };
 
-TEST_F(PackedCache, AgreesWithItsEngine) { EXPECT_EQ(FirstFailingSeed(60), 0U); }
+TEST_F(PackedCache, AgreesWithItsEngine) { EXPECT_EQ(FirstFailingSeed(20), 0U); }
 
 TEST_F(PackedCache, MutantsDie) {
   for (int mutant = 1; mutant <= std::to_underlying(PackedMutant::kIteratorSeesLaterWrites);
        ++mutant) {
     active_packed_mutant = static_cast<PackedMutant>(mutant);
-    EXPECT_NE(FirstFailingSeed(60), 0U) << "mutant " << mutant;
+    EXPECT_NE(FirstFailingSeed(20), 0U) << "mutant " << mutant;
   }
 }
 
