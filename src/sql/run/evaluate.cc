@@ -2,7 +2,6 @@
 
 #include <algorithm>
 #include <array>
-#include <memory>
 #include <utility>
 
 #include "base/knob.h"
@@ -15,6 +14,7 @@
 #include "sql/run/spill/value_set.h"
 #include "sql/types/forms.h"
 #include "sql/types/names.h"
+#include "sql/types/scan/scan_functions.h"
 #include "sql/types/small_numeric.h"
 #include "sql/types/type.h"
 
@@ -98,8 +98,7 @@ Datum NullAfterEffects(const Expr& e, std::size_t at, const Frame& frame, Execut
 
 bool IsIntegerArithmetic(const Expr& e) {
   if (e.kind == Kind::kCast) return IsPlainInteger(e.type) && IsPlainInteger(e.compared);
-  return e.kind == Kind::kCall &&
-         IntegerOperationOf(e.call.function->oid) != IntegerOperation::kNone;
+  return e.kind == Kind::kCall && IntegerOperationOf(e.call.function->oid) != Arithmetic::kNone;
 }
 
 /// Leaves a rare case, and the wording of its error, to the function or the cast itself.
@@ -117,8 +116,8 @@ bool IsIntegerArithmetic(const Expr& e) {
 
 bool ComputeInteger(const Expr& e, const Frame& frame, Execution& x, std::int64_t* out) {
   if (!IsIntegerArithmetic(e) || !HasStack()) return LookAtInteger(e, frame, x, out);
-  const IntegerOperation operation =
-      e.kind == Kind::kCast ? IntegerOperation::kNone : IntegerOperationOf(e.call.function->oid);
+  const Arithmetic operation =
+      e.kind == Kind::kCast ? Arithmetic::kNone : IntegerOperationOf(e.call.function->oid);
   x.Spend(Execution::kStepWork);
   std::int64_t a = 0, b = 0;
   if (!EvaluateInteger(*e.arguments[0], frame, x, &a)) {
@@ -126,9 +125,11 @@ bool ComputeInteger(const Expr& e, const Frame& frame, Execution& x, std::int64_
     return false;
   }
   *out = a;
-  if (operation != IntegerOperation::kNone) {
+  if (operation != Arithmetic::kNone) {
     if (!EvaluateInteger(*e.arguments[1], frame, x, &b)) return false;
-    if (!TryIntegerOperation(operation, a, b, out)) return ApplyToIntegers(e, a, b, x, out);
+    const std::optional<std::int64_t> result = CombineIntegers(operation, a, b);
+    if (!result) return ApplyToIntegers(e, a, b, x, out);
+    *out = *result;
   }
   return FitsPlainInteger(e.type, *out) || ApplyToIntegers(e, a, b, x, out);
 }
@@ -571,14 +572,6 @@ Datum EvaluateByKind(const Expr& e, const Frame& frame, Execution& x) {
   std::unreachable();
 }
 
-/// Assigning a Datum visits both variants, which costs more than the arithmetic. A number or a
-/// Boolean has nothing to destroy.
-template <class Scalar>
-void OverwriteDatum(Datum* target, Scalar value) {
-  if (!target->is_integer() && !target->is_boolean() && !target->is_null()) std::destroy_at(target);
-  std::construct_at(target, value);
-}
-
 }  // namespace
 
 bool IsElementary(const Expr& e) {
@@ -597,11 +590,11 @@ bool Execution::TryAssign(const Expr& e, Datum* out) {
   held = 0;
   if (e.type == type_oid::kBool) {
     if (const Verdict verdict = EvaluateCondition(e, frame, *this); verdict != Verdict::kNull) {
-      OverwriteDatum(out, verdict == Verdict::kTrue);
+      *out = Datum(verdict == Verdict::kTrue);
       return true;
     }
   } else if (std::int64_t n = 0; IsPlainInteger(e.type) && EvaluateInteger(e, frame, *this, &n)) {
-    OverwriteDatum(out, n);
+    out->SetInteger(n);
     return true;
   }
   Datum scratch;
