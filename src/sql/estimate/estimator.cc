@@ -105,7 +105,7 @@ double Estimator::RowsOf(const Table& table) {
 Distribution Estimator::DistributionOf(const Table& table, Oid type,
                                        const ColumnStatistics* statistics) {
   Distribution out{.type = type, .rows = RowsOf(table)};
-  if (statistics == nullptr || statistics->type != type || statistics->sampled == 0) return out;
+  if (statistics == nullptr || !statistics->Describes(type) || statistics->sampled == 0) return out;
   out.statistics = statistics;
   out.added_share = std::max(0.0, 1 - (EstimateOf(table).analyzed_rows / out.rows));
   return out;

@@ -71,9 +71,14 @@ std::optional<ColumnStatistics> DecodeColumnStatistics(const catalog::ColumnStat
 
 }  // namespace
 
+bool ColumnStatistics::Describes(Oid now) const {
+  const auto is_text = [](Oid one) { return one == type_oid::kText || one == type_oid::kVarchar; };
+  return now == type || (is_text(now) && is_text(type));
+}
+
 const ColumnStatistics* TableStatistics::OfColumn(int column, Oid type) const {
   const auto found = std::ranges::find(columns, column, &ColumnStatistics::column);
-  return found != columns.end() && found->type == type ? &*found : nullptr;
+  return found != columns.end() && found->Describes(type) ? &*found : nullptr;
 }
 
 const ColumnStatistics* TableStatistics::OfExpression(Oid index, int part) const {

@@ -27,6 +27,10 @@ struct ColumnStatistics {
   std::vector<double> common_shares{};
   /// None, or at least two: equally many of the other values lie between each two of them.
   Row bounds{};
+
+  /// Whether they hold for a column that now has that type. One that changes between varchar and
+  /// text keeps them, so that widening it reads no rows.
+  bool Describes(Oid now) const;
 };
 
 /// Those of one analysis. They never change, so all reactors share them.

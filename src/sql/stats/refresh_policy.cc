@@ -41,7 +41,7 @@ bool LacksStatistics(const TableStatistics& statistics, const Table& table) {
   return std::ranges::any_of(statistics.columns, [&table](const ColumnStatistics& one) {
     if (one.column < 0 || one.column >= table.stored.columns_size()) return false;
     const catalog::Column& column = table.stored.columns(one.column);
-    return !column.dropped() && PlainType(column.type()) != one.type;
+    return !column.dropped() && !one.Describes(PlainType(column.type()));
   });
 }
 
