@@ -9,6 +9,7 @@
 #include "base/contains.h"
 #include "coterie/peer.pb.h"
 #include "model/kv/key_cache.h"
+#include "model/ranges/dead_spans.h"
 #include "model/ranges/write_tracker_memory.h"
 #include "node/control_keyspace.h"
 #include "node/feed/map_feed.h"
@@ -317,6 +318,7 @@ runtime::Task<Status> Node::Parts::OpenStorage() {
   transport->SetCredentials(config.credentials.get());
   const MemoryShares shares = SharesOfMemory(config.memory);
   ranges::LimitWriteTrackers(shares.written_spans);
+  ranges::LimitDeadSpans(shares.dead_spans);
   auto log_memory = std::make_shared<LogMemory>();
   log_memory->bytes_max = config.raft_log_bytes == 0 ? shares.raft_log : config.raft_log_bytes;
   const std::size_t key_cache_bytes = shares.first_capacity / std::max(config.reactors, 1U);

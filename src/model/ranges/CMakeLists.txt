@@ -1,6 +1,7 @@
 coterie_library(coterie_model_ranges
   SOURCES applier.cc bounds.cc changes.cc commit_cache.cc conversion.cc gate.cc gate_blocks.cc gate_commits.cc gate_lock_policy.cc gate_rows.cc ingestion.cc intent_summary.cc pending_writes.cc layout.cc load.cc locks.cc lookups.cc old_intents.cc prefetch.cc read_ahead.cc reading.cc right_side.cc run_view.cc runs.cc store.cc timestamp_cache.cc tombstones.cc deleted_changes.cc gate_bulk.cc page_locks.cc quiet_spans.cc removals.cc span_deletions.cc span_intents.cc version_cache.cc version_sweep.cc write_tracker.cc
           gate_lists.cc list_reading.cc range_locks.cc
+          dead_spans.cc intent_walk.cc live_walk.cc page_builder.cc version_walk.cc
   DEPS coterie_sql_fold coterie_txn coterie_model_kv coterie_storage coterie_proto_coterie)
 
 # Coordinators against these leaders: the room of transactions cannot know them.

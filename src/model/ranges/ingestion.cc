@@ -277,6 +277,7 @@ Result<Store::Answers> Store::FinishIngest() {
 
 void Lookups::OnIngested(const txn::Span& span, bool has_intents) {
   if (!has_intents) quiet_spans_.Forget(span.begin(), span.end());
+  if (!has_intents) dead_spans_.Forget(span.begin(), span.end());
   if (!has_intents) return versions_.Clear();  // it knows keys to be absent
   if (knows_intents_ && intents_.empty()) {
     summary_.AddGap(layout::IntentKey({}), layout::IntentsEnd({}));

@@ -9,7 +9,12 @@
 namespace coterie::ranges::layout {
 
 namespace {
-enum Tags : std::uint8_t { kHasValue = 1, kHasMoved = 2, kHasDepartures = 4, kAllTags = 7 };
+enum Tags : std::uint8_t {
+  kHasValue = kPlainValue,
+  kHasMoved = 2,
+  kHasDepartures = 4,
+  kAllTags = 7
+};
 }  // namespace
 
 std::string VersionsEnd(std::string_view end) {

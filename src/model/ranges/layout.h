@@ -37,6 +37,8 @@ struct Version {
   std::string_view value{};
   std::string_view departures{};  ///< from version 12 on: txn/departures.h
 };
+/// The first byte of a version that has nothing but its value behind it.
+inline constexpr char kPlainValue = 1;
 std::string EncodeVersion(const Version& version);
 void AppendVersion(std::string& out, const Version& version);
 std::optional<Version> ParseVersion(std::string_view bytes);

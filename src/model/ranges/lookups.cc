@@ -79,6 +79,7 @@ Status Lookups::Load(const storage::Engine& engine) {
   engine_ = &engine;
   versions_.Clear();
   quiet_spans_.Clear();
+  dead_spans_.Clear();
   COT_TRY(tombstones_.Load(engine));
   COT_TRY(span_intents_.Load(engine));
   knows_intents_ = false;
@@ -187,6 +188,7 @@ void Lookups::Follow(const Batch& batch) {
     } else if (change.key[0] == kv::layout::kKeys) {
       versions_.OnRecord(change.key, change.value);
       if (put) quiet_spans_.OnRecord(change.key);
+      if (put) dead_spans_.OnRecord(change.key, change.value);
     }
   }
   if (!knows_intents_) RemoveGaps(batch);
@@ -305,6 +307,34 @@ Result<std::string> Lookups::FirstIntentIn(const txn::Span& span) const {
       return std::string(at->key().substr(1));
     }
     from = upto;
+  }
+  summary_.AddGap(begin, end);
+  return std::string();
+}
+
+Result<std::string> Lookups::LastIntentIn(const txn::Span& span) const {
+  if (!MayHaveIntents(span)) return std::string();
+  if (knows_intents_)
+    return *std::prev(span.end().empty() ? intents_.end() : intents_.lower_bound(span.end()));
+  const std::string begin = layout::IntentKey(span.begin());
+  const std::string end = layout::IntentsEnd(span.end());
+  const IntentSummary::Gaps& gaps = summary_.gaps();
+  for (std::string upto = end; begin < upto;) {
+    const auto next = gaps.lower_bound(upto);
+    if (next != gaps.begin() && std::prev(next)->second >= upto) {
+      upto = std::prev(next)->first;
+      continue;
+    }
+    const std::string from =
+        next == gaps.begin() ? begin : std::max(begin, std::prev(next)->second);
+    const auto at = engine_->Iterate(from, upto);
+    at->SeekToLast();
+    COT_TRY(at->status());
+    if (at->Valid()) {
+      summary_.AddGap(std::string(at->key()) + '\0', end);
+      return std::string(at->key().substr(1));
+    }
+    upto = from;
   }
   summary_.AddGap(begin, end);
   return std::string();

@@ -12,6 +12,7 @@
 
 #include "clock/hybrid.h"
 #include "coterie/txn.pb.h"
+#include "model/ranges/dead_spans.h"
 #include "model/ranges/intent_summary.h"
 #include "model/ranges/quiet_spans.h"
 #include "model/ranges/read_ahead.h"
@@ -73,6 +74,7 @@ class Lookups {
   bool MayHaveIntents(const txn::Span& span) const;
   /// The first key of the span that has one; "": none has. Error: the Engine's.
   Result<std::string> FirstIntentIn(const txn::Span& span) const;
+  Result<std::string> LastIntentIn(const txn::Span& span) const;
   /// Shows `visit` the intents of a span in key order, until it returns false for one. Returns the
   /// key of that one, or "" at the end. Errors: kCorruptState, kIo.
   using IntentVisitor = std::function<bool(std::string_view key, const txn::Intent& intent)>;
@@ -82,6 +84,7 @@ class Lookups {
   const RangeTombstones& tombstones() const { return tombstones_; }
   const SpanIntents& span_intents() const { return span_intents_; }
   QuietSpans& quiet_spans() { return quiet_spans_; }
+  DeadSpans& dead_spans() { return dead_spans_; }
 
  private:
   /// As its own record says.
@@ -108,7 +111,8 @@ class Lookups {
   const Version absent_;
   RangeTombstones tombstones_;
   SpanIntents span_intents_;
-  QuietSpans quiet_spans_;                      // like versions_, it must hear of every new version
+  QuietSpans quiet_spans_;  // like versions_, it must hear of every new version
+  DeadSpans dead_spans_;
   std::set<std::string, std::less<>> intents_;  // their keys
   bool knows_intents_ = false;
   bool too_many_intents_ = false;  // and none was removed since, so a search would be in vain

@@ -5,14 +5,14 @@
 #include <utility>
 
 #include "base/assert.h"
-#include "base/coding.h"
 #include "base/knob.h"
+#include "model/ranges/intent_walk.h"
 #include "model/ranges/layout.h"
+#include "model/ranges/live_walk.h"
+#include "model/ranges/page_builder.h"
 #include "model/ranges/removals.h"
 #include "model/ranges/runs.h"
 #include "model/ranges/store.h"
-#include "model/ranges/version_walk.h"
-#include "sql/types/scan/row_scan.h"
 #include "storage/nonblocking_read.h"
 #include "txn/mutants.h"
 #include "txn/only_values.h"
@@ -25,13 +25,7 @@ using txn::Reply;
 
 namespace {
 
-constexpr Knob kItemsMax("ranges.page_items", 1000, 2);
-constexpr Knob kBytesMax("ranges.page_bytes", 256u << 10, 128);
 constexpr std::size_t kRecordsMax = 5000;
-constexpr Knob kPageRecordsMax("ranges.page_records", 5000, 4);
-constexpr Knob kValuesMax("ranges.page_values", 10'000, 4);  // where only those are wanted
-// What a program reads for one page of a long scan. It sends no more than kBytesMax.
-constexpr Knob kScannedBytesMax("ranges.scanned_bytes", 1u << 20, 128);
 /// After a shorter page, a refresh reads the keys again rather than have each write look them up.
 constexpr Knob kQuietPageKeysMin("ranges.quiet_page_keys", 256, 2);
 constexpr Knob kBlockedKeysMax("ranges.blocked_keys", 100, 2);
@@ -88,17 +82,15 @@ Result<Way> WayThrough(const storage::Engine& engine, const Lookups& lookups, co
         SpanIntents::BlockedBy(*deletion, std::max(deletion->span().begin(), span.begin()));
     return way;
   }
-  COT_ASSIGN(const std::string first, lookups.FirstIntentIn(span));
-  if (first.empty()) return way;
+  if (!lookups.MayHaveIntents(span)) return way;
   const bool reverse = reader.reverse;
-  const auto at = engine.Iterate(layout::IntentKey(first), layout::IntentsEnd(span.end()));
+  IntentWalk walk(engine, lookups, span, reverse);
   std::size_t work = 0, bytes = 0;
-  for (reverse ? at->SeekToLast() : at->SeekToFirst(); at->Valid();
-       reverse ? at->Prev() : at->Next()) {
-    const std::string key(at->key().substr(1));
+  while (walk.Next()) {
+    const std::string& key = walk.key();
     txn::Intent intent;
-    const auto size = static_cast<int>(at->value().size());
-    if (!intent.ParseFromArray(at->value().data(), size)) return Corrupt("ranges: intent");
+    const auto size = static_cast<int>(walk.value().size());
+    if (!intent.ParseFromArray(walk.value().data(), size)) return Corrupt("ranges: intent");
     const bool counts = intent.at() <= reader.upto && !reader.Ignores(intent.owner().id());
     if (!way.blocked.keys().empty()) {  // the rest of the same transaction's, to end them at once
       const int most = way.blocked.blocker().streams() ? kListedKeysMax
@@ -117,7 +109,7 @@ Result<Way> WayThrough(const storage::Engine& engine, const Lookups& lookups, co
       if (way.lost) return way;
     }
     own = own && !intent.undone();
-    if (own && reader.own->size() < reader.own_max && bytes < kBytesMax.value()) {
+    if (own && reader.own->size() < reader.own_max && bytes < kReadPageBytesMax.value()) {
       bytes += key.size() + intent.value().size();
       intent.clear_older();
       reader.own->emplace_back(key, std::move(intent));
@@ -133,7 +125,7 @@ Result<Way> WayThrough(const storage::Engine& engine, const Lookups& lookups, co
     way.blocked.add_keys(key);
     if (intent.run() != 0) return way;  // one key ends all of a run
   }
-  COT_TRY(at->status());
+  COT_TRY(walk.status());
   return way;
 }
 
@@ -156,94 +148,6 @@ void OverlayOwn(KeyedIntents own, bool reverse, Reply& reply) {
   for (; next != found.end(); ++next) *reply.add_items() = std::move(*next);
 }
 
-/// What is found of what a Read asks for, up to as much as one answer has.
-class Page {
- public:
-  /// `walk` outlives it.
-  Page(const txn::Read& read, const VersionWalk& walk, std::size_t scan_bytes_max)
-      : walk_(walk),
-        scan_(read.program().empty() || read.own()
-                  ? nullptr
-                  : sql::RowScan::Open(
-                        read.program(),
-                        {.records_max = read.limit() == 0 ? kItemsMax.value() : read.limit(),
-                         .bytes_max = kBytesMax.value(),
-                         .sent_keys = read.has_lock() ? &sent_keys_ : nullptr})),
-        is_long_(read.limit() == txn::kOnlyValues && !read.reverse() &&
-                 (scan_ != nullptr || read.program().empty())),
-        limit_(read.limit() == 0 ? kItemsMax.value() : read.limit()),
-        items_max_(is_long_ ? kValuesMax.value() : kItemsMax.value()),
-        bytes_max_(!is_long_ ? kBytesMax.value()
-                             : std::min(scan_bytes_max, scan_ != nullptr ? kScannedBytesMax.value()
-                                                                         : kBytesMax.value())),
-        work_max_(is_long_ ? kValuesMax.value() : kPageRecordsMax.value()) {}
-
-  void Add(const layout::Version& version, Reply& reply) {
-    bytes_ += (is_long_ ? 0 : walk_.key_bytes()) + version.value.size();
-    if (version.removed) {
-      ++removed_;
-      return;
-    }
-    ++items_;
-    if (scan_ != nullptr) {
-      if (scan_->wants_keys()) scan_->AddKey(walk_.key());
-      return scan_->Add(version.value);
-    }
-    if (is_long_) {
-      if (reply.items().empty()) reply.add_items();
-      return PutLengthPrefixed(*reply.mutable_items(0)->mutable_value(), version.value);
-    }
-    txn::Item& item = *reply.add_items();
-    item.set_key(walk_.key());
-    item.set_value(std::string(version.value));
-  }
-  bool is_long() const { return is_long_; }
-  bool IsFull() const {
-    if (items_ >= items_max_ || bytes_ >= bytes_max_) return true;
-    if (walk_.work() + (is_long_ ? removed_ : 0) >= work_max_) return true;
-    return scan_ != nullptr ? scan_->full() : items_ >= limit_;
-  }
-  /// A program answers even if no row has passed, so that its session can count and be cancelled.
-  void Finish(Reply& reply) {
-    if (scan_ == nullptr || items_ == 0) return;
-    txn::Item& item = *reply.add_items();
-    item.set_key(std::string(txn::kScanned));
-    item.set_value(scan_->Take());
-    for (std::string& key : sent_keys_) reply.add_keys(std::move(key));  // for Gate::LockPage
-  }
-
- private:
-  const VersionWalk& walk_;
-  std::vector<std::string> sent_keys_;        // if it locks
-  const std::unique_ptr<sql::RowScan> scan_;  // null: rows are sent as they are
-  const bool is_long_;                        // without a program, only values are sent
-  const std::size_t limit_;                   // of what is sent
-  const std::size_t items_max_;               // of what is read
-  const std::size_t bytes_max_;
-  const std::size_t work_max_;
-  std::size_t bytes_ = 0, items_ = 0, removed_ = 0;
-};
-
-/// A scan that began its page again after each cache miss would read cold rows several times.
-/// `added` is the walk's position at the last key of the page.
-Reply EndPageAtMiss(const VersionWalk& walk, std::size_t added, Page& page, Reply reply) {
-  storage::ReadAttempts::Current()->ForgiveMiss();
-  page.Finish(reply);
-  reply.set_next(walk.positions() == added ? walk.key() + '\0' : walk.key());
-  return reply;
-}
-
-/// A long page that has passed no later version spares the reader's refresh a second scan.
-Reply NoteQuietPage(QuietSpans& quiet, const Page& page, const VersionWalk& walk, txn::Span walked,
-                    Reply reply) {
-  if (!reply.next().empty()) walked.set_end(reply.next());
-  if (page.is_long() && walk.work() == 0 && walk.positions() >= kQuietPageKeysMin.value() &&
-      !walked.end().empty() && !storage::CacheMissed()) {
-    quiet.Add(walked, HybridTime(reply.at()));
-  }
-  return reply;
-}
-
 /// Adds the keys that `run` has in `span`. After a page of them, it ends `span` there.
 Status ListKeysOfRun(const storage::Engine& stored, const txn::Run& run, txn::KeySpan& span,
                      std::vector<txn::KeySpan>& keys) {
@@ -255,7 +159,7 @@ Status ListKeysOfRun(const storage::Engine& stored, const txn::Run& run, txn::Ke
   std::size_t bytes = 0;
   for (at->SeekToFirst(); at->Valid(); at->Next()) {
     const std::string key(at->key().substr(layout::kRunPrefixBytes));
-    if (bytes >= kBytesMax.value()) {
+    if (bytes >= kReadPageBytesMax.value()) {
       span.end = key;
       break;
     }
@@ -305,17 +209,17 @@ Result<txn::Item> Store::Newest(const std::string& key) const {
 
 Result<bool> Store::HasStayed(const std::string& key, HybridTime since) const {
   if (tombstones().RemovedAt(key, since) != HybridTime()) return false;
-  txn::Span span;
-  span.set_begin(key);
-  span.set_end(key + '\0');
-  VersionWalk walk(*engine_, span, HybridTime(UINT64_MAX));
-  if (!walk.Valid() && walk.status()) return false;
-  for (bool more = walk.Valid(); more && walk.time() > since; more = walk.Older()) {
-    const auto version = layout::ParseVersion(walk.value());
+  const std::string prefix = kv::layout::KeyPrefix(key);
+  const std::string unchanged = layout::VersionKey(key, since);
+  const auto at = engine_->Iterate(prefix, kv::layout::AfterVersions(prefix));
+  at->SeekToFirst();
+  if (!at->Valid() && at->status()) return false;
+  for (std::size_t steps = 0; at->Valid() && at->key() < unchanged; at->Next(), ++steps) {
+    const auto version = layout::ParseVersion(at->value());
     if (!version) return Corrupt("ranges: version");
-    if (version->removed || walk.work() > kRecordsMax) return false;
+    if (version->removed || steps > kRecordsMax) return false;
   }
-  COT_TRY(walk.status());
+  COT_TRY(at->status());
   return true;
 }
 
@@ -353,22 +257,20 @@ Result<Reply> Store::ListIntents(const txn::Id& id, const txn::Span& span,
     reply.set_next(span.begin());
     return reply;
   }
-  COT_ASSIGN(const std::string first, lookups_.FirstIntentIn(span));
-  if (first.empty()) return reply;
-  const auto at = engine_->Iterate(layout::IntentKey(first), layout::IntentsEnd(span.end()));
+  IntentWalk walk(*engine_, lookups_, span, /*reverse=*/false);
   std::size_t work = 0, bytes = 0;
   google::protobuf::Arena arena;
   txn::Intent& intent = *google::protobuf::Arena::CreateMessage<txn::Intent>(&arena);
-  for (at->SeekToFirst(); at->Valid(); at->Next(), ++work) {
-    std::string key(at->key().substr(1));
+  for (; walk.Next(); ++work) {
+    std::string key = walk.key();
     // Values count, since resolving copies them.
     if (work == kRecordsMax || reply.keys_size() == kListedKeysMax || bytes >= kListedBytesMax) {
       reply.set_next(std::move(key));
       return reply;
     }
-    const auto size = static_cast<int>(at->value().size());
-    if (!intent.ParseFromArray(at->value().data(), size)) return Corrupt("ranges: intent");
-    bytes += key.size() + at->value().size();
+    const auto size = static_cast<int>(walk.value().size());
+    if (!intent.ParseFromArray(walk.value().data(), size)) return Corrupt("ranges: intent");
+    bytes += key.size() + walk.value().size();
     if (!txn::IsSame(intent.owner().id(), id) || intent.number() < written_from) continue;
     // One key ends all of a run, so the next page begins there and finds only what is in none.
     const bool ends_run = written_from == 0 && intent.run() != 0;
@@ -377,7 +279,7 @@ Result<Reply> Store::ListIntents(const txn::Id& id, const txn::Span& span,
     if (ends_run) return reply;
     if (written_from != 0) reply.set_writer(intent.writer());
   }
-  COT_TRY(at->status());
+  COT_TRY(walk.status());
   return reply;
 }
 
@@ -405,10 +307,10 @@ Result<Reply> Store::ReadVersions(const txn::Read& read, OwnIntents* own) const 
   const std::uint64_t seen = read.past() ? 0 : read.seen();
   const std::uint64_t upto = std::max(read.at(), seen);
   const bool reverse = read.reverse();
-  const std::size_t own_max = read.limit() == 0 ? kItemsMax.value() : read.limit();
+  const std::size_t own_max = read.limit() == 0 ? kReadPageItemsMax.value() : read.limit();
   const Reader reader{read.id(), read.passed(), upto, reverse, own, own_max, read.own_before()};
   COT_ASSIGN(const txn::Span reach,
-             LimitUndoneRecords(*stored_, meta_, read.span(), reverse, kPageRecordsMax.value()));
+             LimitUndoneRecords(*stored_, meta_, read.span(), reverse, kReadPageStepsMax.value()));
   COT_ASSIGN(const Way way, WayThrough(*engine_, lookups_, reach, reader));
   if (way.lost) return Unreadable();
   if (!way.blocked.keys().empty()) return way.blocked;
@@ -417,46 +319,32 @@ Result<Reply> Store::ReadVersions(const txn::Read& read, OwnIntents* own) const 
                        std::move(reply));
   }
   Removals removals(lookups_, read, HybridTime(upto));
-  COT_ASSIGN(const txn::Span walked, removals.Skip(*engine_, way.span));
-  VersionWalk walk(*engine_, walked, HybridTime(upto + meta_.moved()), reverse);
-  Page page(read, walk, scan_page_bytes_);
-  const auto done = [&](Reply whole) {
-    return NoteQuietPage(lookups_.quiet_spans(), page, walk, walked, std::move(whole));
-  };
-  std::size_t added = 0;  // the position of the last key in the page; 0: the page is empty or void
-  for (; walk.Valid(); walk.Next()) {
-    auto version = layout::ParseVersion(walk.value());
-    while (version && walk.time().value > read.at()) {
-      if (walk.time().value - version->moved <= seen) return RetryLater(read, walk.time().value);
-      if (!walk.Older()) {
-        version = layout::Version{.removed = true};
-        break;
-      }
-      version = layout::ParseVersion(walk.value());
-    }
-    if (!version) return Corrupt("ranges: version");
-    if (!version->removed && removals.any()) {
-      const HybridTime removed = removals.RemovedAt(walk.key(), walk.time());
-      if (removed.value > read.at()) return RetryLater(read, removed.value);
-      if (removed != HybridTime()) version = layout::Version{.removed = true};
-    }
-    page.Add(*version, reply);
-    added = storage::CacheMissed() ? 0 : walk.positions();
-    if (!page.IsFull() && !removals.ends_page()) continue;
-    page.Finish(reply);
-    std::string key = walk.key();
-    if (!reverse) key.push_back('\0');
-    if (key != read.span().begin()) reply.set_next(std::move(key));
-    return done(std::move(reply));
+  PageBuilder page(read, scan_page_bytes_, reply);
+  LiveWalk walk(*engine_, lookups_.dead_spans(), way.span,
+                {.times = {.at = HybridTime(read.at()),
+                           .upto = HybridTime(upto + meta_.moved()),
+                           .seen = HybridTime(seen)},
+                 .reverse = reverse,
+                 .removals = removals.any() ? &removals : nullptr,
+                 .work_max = page.work_max()});
+  page.Fill(walk);
+  if (walk.conflict() != HybridTime()) return RetryLater(read, walk.conflict().value);
+  // A scan that began its page again after each cache miss would read cold rows several times.
+  if (!walk.status() && page.is_long() && page.rows() > 0 && storage::CacheMissed()) {
+    storage::ReadAttempts::Current()->ForgiveMiss();
+  } else {
+    COT_TRY(walk.status());
   }
-  if (added != 0 && page.is_long() && storage::CacheMissed())
-    return done(EndPageAtMiss(walk, added, page, std::move(reply)));
-  COT_TRY(walk.status());
-  page.Finish(reply);
-  const std::string reached =
-      walk.StoppedAt().value_or(reverse ? way.span.begin() : way.span.end());
+  reply.set_skipped(walk.skipped());
+  const std::string reached = walk.Reached();
   if (reached != (reverse ? read.span().begin() : read.span().end())) reply.set_next(reached);
-  return done(std::move(reply));
+  // A long page that has passed no later version spares the reader's refresh a second scan.
+  if (page.is_long() && !walk.passed_changes() && page.rows() >= kQuietPageKeysMin.value()) {
+    txn::Span quiet = way.span;
+    quiet.set_end(reached);
+    if (!reached.empty()) lookups_.quiet_spans().Add(quiet, HybridTime(read.at()));
+  }
+  return reply;
 }
 
 Result<Reply> Store::Refresh(const txn::Refresh& refresh) const {
@@ -484,18 +372,17 @@ Result<Reply> Store::Refresh(const txn::Refresh& refresh) const {
     if (way.span.end() != refresh.span().end()) reply.set_next(way.span.end());
     return reply;
   }
-  VersionWalk walk(*engine_, rest, HybridTime(refresh.upto()));
-  for (std::size_t keys = 1; walk.Valid(); walk.Next(), ++keys) {
-    if (walk.time().value > refresh.after()) {
-      reply.set_result(Reply::CHANGED);
-      return reply;
-    }
-    if (keys + walk.work() < kRecordsMax) continue;
-    reply.set_next(walk.key().append(1, '\0'));
-    return reply;
-  }
+  // To a read at the earlier time, each version up to the later one is a conflict.
+  const ReadTimes times{.at = HybridTime(refresh.after()),
+                        .upto = HybridTime(refresh.upto()),
+                        .seen = HybridTime(UINT64_MAX)};
+  LiveWalk walk(*engine_, lookups_.dead_spans(), rest, {.times = times, .work_max = kRecordsMax});
+  for (std::size_t keys = 0; keys + walk.work() < kRecordsMax && walk.Next(); ++keys)
+    walk.VisitBlock([&keys](auto /*value*/, auto /*key*/) { return ++keys < kRecordsMax; });
+  if (walk.conflict() != HybridTime()) return Unreadable();
   COT_TRY(walk.status());
-  const std::string reached = walk.StoppedAt().value_or(way.span.end());
+  reply.set_skipped(walk.skipped());
+  const std::string reached = walk.Reached();
   if (reached != refresh.span().end()) reply.set_next(reached);
   return reply;
 }

@@ -54,9 +54,9 @@ RangeTombstones::Hidden Removals::HiddenAtFront(const txn::Span& span) const {
   return lookups_.tombstones().HiddenAround(front, reverse, HybridTime(read_.at()));
 }
 
-Result<txn::Span> Removals::Skip(const storage::Engine& engine, txn::Span span) {
+Result<std::size_t> Removals::Skip(const storage::Engine& engine, txn::Span& span) {
   const bool reverse = read_.reverse();
-  std::size_t records = any() ? kSkippedRecordsMax.value() : 0;
+  std::size_t records = kSkippedRecordsMax.value();
   while (records > 0 && (span.end().empty() || span.begin() < span.end())) {
     RangeTombstones::Hidden hidden = HiddenAtFront(span);
     txn::Span& part = hidden.span;
@@ -67,8 +67,9 @@ Result<txn::Span> Removals::Skip(const storage::Engine& engine, txn::Span span) 
     COT_TRY(lookups_.quiet_spans().Trim(engine, hidden.upto, reverse, part, records));
     reverse ? span.set_end(part.end()) : span.set_begin(part.begin());
     if (part.begin() < part.end()) break;
+    if (records > 0) --records;
   }
-  return span;
+  return kSkippedRecordsMax.value() - records;
 }
 
 }  // namespace coterie::ranges

@@ -21,15 +21,17 @@ class Removals {
 
   /// False: RemovedAt is 0 for all keys of the read.
   bool any() const { return has_tombstones_ || has_own_; }
+  /// Whether the reader has deleted a part of the span itself.
+  bool has_own() const { return has_own_; }
   /// When the value that the key got at `written` was removed; 0: it was not. A time after the
   /// read's own means that the read must be repeated later. To be called for each value in turn.
   HybridTime RemovedAt(std::string_view key, HybridTime written);
   /// Whether so many values in a row were removed that the page should end. The next one then
   /// begins with Skip.
   bool ends_page() const;
-  /// `span` without the keys at its front that are known to be hidden, or found to be in one step.
-  /// Errors: kCorruptState, kIo.
-  Result<txn::Span> Skip(const storage::Engine& engine, txn::Span span);
+  /// Shortens `span` by the keys at its front that are known to be hidden, or found to be in one
+  /// step. Returns what that has cost, in records. Errors: kCorruptState, kIo.
+  Result<std::size_t> Skip(const storage::Engine& engine, txn::Span& span);
 
  private:
   /// The reader's own deletion that it sees in the span; null: none.

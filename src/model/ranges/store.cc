@@ -108,6 +108,9 @@ Status Store::Write(storage::Batch batch, txn::ShardMeta meta) {
 
 Status Store::AnnounceRuns(const std::vector<txn::Run>& concluded) {
   if (concluded.empty()) return Ok();
+  for (const txn::Run& run : concluded) {
+    if (IsCommitted(run)) lookups_.dead_spans().OnRunCommitted(*stored_, run);
+  }
   COT_TRY(lookups_.OnRunConcluded(std::ranges::any_of(concluded, IsCommitted)));
   for (const txn::Run& run : concluded) {
     if (!IsCommitted(run)) ended_run_bytes_ += run.bytes();

@@ -1,154 +1,140 @@
 #pragma once
 
-#include <algorithm>
+#include <bit>
 #include <cstddef>
 #include <cstdint>
 #include <memory>
-#include <optional>
 #include <string>
 #include <string_view>
-#include <utility>
 
 #include "base/coding.h"
-#include "base/knob.h"
 #include "base/status.h"
 #include "clock/hybrid.h"
 #include "coterie/txn.pb.h"
-#include "model/kv/layout.h"
 #include "model/ranges/layout.h"
 #include "storage/engine.h"
+#include "storage/packed_block.h"
+#include "storage/skip_count.h"
 
 namespace coterie::ranges {
 
-/// Each key of a span with its newest version that is not later than `upto`, from one side on.
-/// Any number of keys may have been written since, so it can end early: see StoppedAt.
+/// Which versions count for a read.
+struct ReadTimes {
+  clock::HybridTime at;  ///< it sees the newest version that is not later
+  /// A version after `at` is a conflict if it is not later than `upto`, and its intent was written
+  /// by `seen`.
+  clock::HybridTime upto;
+  clock::HybridTime seen;
+};
+
+/// Each key of a span that has any version, from one side on, with what a read sees of it. It must
+/// not live across a suspension.
 class VersionWalk {
  public:
   using HybridTime = clock::HybridTime;
 
-  VersionWalk(const storage::Engine& engine, const txn::Span& span, HybridTime upto,
-              bool reverse = false)
-      : at_(engine.Iterate(kv::layout::KeyPrefix(span.begin()), layout::VersionsEnd(span.end()))),
-        upto_(upto),
-        reverse_(reverse) {
-    reverse_ ? at_->SeekToLast() : at_->SeekToFirst();
-    Settle();
-  }
+  struct Found {
+    HybridTime time{};  ///< of the version that the read sees; 0: there is none
+    bool has_value = false;
+    std::string_view value{};
+    bool has_later = false;  ///< versions after the read's time
+    HybridTime conflict{};   ///< the time of one; if it is not 0, the rest is unknown
+    std::size_t steps = 0;  ///< the versions that were looked at. A large one counts several times.
+  };
+
+  VersionWalk(const storage::Engine& engine, ReadTimes times, bool reverse)
+      : engine_(engine), times_(times), reverse_(reverse) {}
+
+  /// Moves to the first key of a span that is not empty.
+  void Open(const txn::Span& span);
+  void Next();
+  /// Releases the iterator, which the engine can then use again.
+  void Close();
   bool Valid() const { return valid_; }
-  HybridTime time() const { return time_; }
-  std::string_view value() const { return at_->value(); }
-  std::string key() const {
-    std::string scratch;
-    return std::string(kv::layout::UserKey(prefix_, scratch).value_or(""));
-  }
-  std::size_t key_bytes() const { return prefix_.size(); }
-  /// To the next older version of the same key; false: there is none.
-  bool Older() {
-    at_->Next();
-    ++work_;
-    passed_ = !IsAtSameKey();
-    if (!passed_) time_ = TimeOf(*kv::layout::ParseKeyRecord(at_->key()));
-    return !passed_;
-  }
-  void Next() {
-    if (reverse_) {
-      at_->SeekForPrev(prefix_);
-      return Settle();
+  /// Errors: kCorruptState, kIo.
+  Status status() const;
+
+  const Found& found() const { return found_; }
+  /// Valid until the next call.
+  std::string_view key() const { return KeyOf(prefix_); }
+  /// The key as its records begin, which saves decoding it.
+  const std::string& prefix() const { return prefix_; }
+  /// The same of the key at which Next was last called; "": it was not since Open.
+  const std::string& previous() const { return previous_; }
+  /// The engine's own deletion markers on the way to this key, or to the end.
+  std::size_t markers() const { return markers_before_; }
+
+  /// The fast path of a forward scan. It moves on through the current cached block, if any, and
+  /// calls `visit(value, key)` for each key with a value, until that returns false. `key()` gives
+  /// the key. It stops before a later version and before `dead_max` deleted keys in a row, and then
+  /// stands at the last visited key. Returns how many deleted keys it has passed. The values stay
+  /// valid until it moves again. Requires: the current key has a value.
+  template <class Visit>
+  std::size_t VisitBlock(std::size_t dead_max, Visit visit) {
+    const storage::PackedRecords records = reverse_ ? storage::PackedRecords() : at_->packed();
+    if (records.block == nullptr) return 0;
+    const storage::PackedBlock& block = *records.block;
+    const HybridTime at = times_.at;
+    std::size_t last = records.at, dead = 0, passed = 0;
+    for (std::size_t n = last + 1; n < records.end; ++n) {
+      if (block.repeats_key(n)) continue;
+      if (TimeOf(block.suffix(n)) > at) break;
+      std::string_view value = block.value(n);
+      if (value.starts_with(layout::kPlainValue)) [[likely]] {
+        value.remove_prefix(1);
+      } else {
+        const auto version = layout::ParseVersion(value);
+        if (!version || (version->removed && ++dead >= dead_max)) break;
+        if (version->removed) continue;
+        value = version->value;
+      }
+      last = n;
+      passed += dead;
+      dead = 0;
+      if (!visit(value, [&] { return KeyIn(block, n); })) break;
     }
-    if (std::exchange(passed_, false)) return Settle();
-    at_->Next();
-    for (std::size_t steps = 0; at_->Valid(); ++steps) {
-      const std::string_view record = at_->key();
-      if (!record.starts_with(prefix_)) return SettleAt(record);
-      steps < kStepsBeforeSeek.value() ? at_->Next()
-                                       : at_->Seek(kv::layout::AfterVersions(prefix_));
-    }
-    valid_ = false;
+    if (last == records.at) return 0;
+    at_->MoveInBlock(last);
+    NoteRecord();
+    Settle();
+    return passed;
   }
-  Status status() const {
-    return sound_ ? at_->status() : Fail(ErrorCode::kCorruptState, "ranges: version");
-  }
-  /// If it has ended early: the begin of the rest of the span, or in reverse its end. It has passed
-  /// at least one key by then.
-  std::optional<std::string> StoppedAt() const {
-    if (!stopped_) return std::nullopt;
-    return reverse_ ? key() + '\0' : key();
-  }
-  /// The later versions that it has passed. A large one counts several times.
-  std::size_t work() const { return work_; }
-  /// Grows whenever key() may have changed.
-  std::size_t positions() const { return positions_; }
 
  private:
-  /// Over older versions: a seek looks into every file.
-  static constexpr Knob kStepsBeforeSeek{"ranges.steps_before_seek", 8};
-  static constexpr Knob kWorkMax{"ranges.later_versions", 5000, 4};
-  static constexpr std::size_t kBytesOfWork = 512;
+  static HybridTime TimeOf(std::string_view record) {
+    return HybridTime(
+        ~std::byteswap(LoadFixed64(&record[record.size() - storage::Engine::kVersionBytes])));
+  }
+  std::string_view KeyOf(std::string_view prefix) const;
+  std::string_view KeyIn(const storage::PackedBlock& block, std::size_t index);
 
-  static HybridTime TimeOf(const kv::layout::ParsedKeyRecord& record) {
-    return HybridTime(static_cast<std::uint64_t>(record.revision));
-  }
+  void NoteRecord();
+  void Step(bool back);
+  void Seek(std::string_view record, bool back = false);
+  bool IsAtSameKey() const;
+  /// Requires: the iterator is at a key's newest version, or in reverse at its oldest.
+  void Settle();
+  void ReadFromNewest();
+  void ReadFromOldest();
+  void TakeVersion(std::string_view bytes);
 
-  /// Notes the record that it stands at. False: that is damaged.
-  bool Note(std::string_view key) {
-    const auto record = kv::layout::ParseKeyRecord(key);
-    valid_ = sound_ = record.has_value();
-    if (!record) return false;
-    ++positions_;
-    // Neighbours mostly have keys of one length, and then this is no more than the copy.
-    if (prefix_.size() != record->prefix.size()) prefix_.resize(record->prefix.size());
-    std::ranges::copy(record->prefix, prefix_.data());
-    time_ = TimeOf(*record);
-    return true;
-  }
-  /// As Settle, going forward from a record that is at hand.
-  void SettleAt(std::string_view key) {
-    if (Note(key) && time_ > upto_) Settle();
-  }
-
-  /// Requires: it stands at a key's newest version, or in reverse at its oldest.
-  void Settle() {
-    while (at_->Valid() && Note(at_->key())) {
-      if (time_ <= upto_) {
-        if (!reverse_) return;
-        SeekVisible();
-        if (!IsAtSameKey()) break;  // the read has failed
-        time_ = TimeOf(*kv::layout::ParseKeyRecord(at_->key()));
-        return;
-      }
-      stopped_ = work_ >= kWorkMax.value();
-      if (stopped_) break;
-      PassLaterVersions();
-    }
-    valid_ = false;
-  }
-  /// Most keys have only one, and a step costs far less than a seek.
-  void PassLaterVersions() {
-    work_ += 1 + (at_->value().size() / kBytesOfWork);
-    reverse_ ? at_->Prev() : at_->Next();
-    if (!IsAtSameKey()) return;
-    if (reverse_) return at_->SeekForPrev(prefix_);
-    const auto record = kv::layout::ParseKeyRecord(at_->key());
-    if (record && TimeOf(*record) > upto_) SeekVisible();
-  }
-  void SeekVisible() {
-    std::string record = prefix_;
-    PutBigEndian64(record, ~upto_.value);
-    at_->Seek(record);
-  }
-  bool IsAtSameKey() const { return at_->Valid() && at_->key().starts_with(prefix_); }
-
-  const std::unique_ptr<storage::Iterator> at_;
-  const HybridTime upto_;
+  const storage::Engine& engine_;
+  const ReadTimes times_;
   const bool reverse_;
+  storage::SkipCount skipped_;
+  std::unique_ptr<storage::Iterator> at_;
+  std::string_view record_;  // the iterator's key; "": it is not valid
+  std::size_t markers_of_move_ = 0;
+  std::size_t markers_before_ = 0;
   std::string prefix_;
-  HybridTime time_;
-  std::size_t work_ = 0;
-  std::size_t positions_ = 0;
+  std::string previous_;
+  std::string last_;  // the prefix of the last key that the span can have, if that is known
+  std::string copy_;  // of the version, in reverse
+  mutable std::string scratch_;
+  Found found_;
   bool valid_ = false;
   bool sound_ = true;
-  bool stopped_ = false;
-  bool passed_ = false;  // it stands at the next key already
+  bool turned_ = false;  // in reverse: the iterator has moved forward within this key
 };
 
 }  // namespace coterie::ranges

@@ -19,6 +19,7 @@ MemoryShares SharesOfMemory(std::size_t memory, std::size_t reactors) {
   return {.cache_pool = 23 * part,
           .mutations = 2 * part,
           .written_spans = 2 * part,
+          .dead_spans = part / 2,
           .memtable = std::min({part, kMemtableMax, std::max(2 * part / reactors, kMiB)}),
           .raft_log = 4 * part,
           .records_dirty = 8 * part,

@@ -11,6 +11,7 @@ struct MemoryShares {
   std::size_t cache_pool = 0;     ///< caches, memtables and Raft logs (runtime/cache_pool.h)
   std::size_t mutations = 0;      ///< of leaderless keyspaces, kept for replicas that lag
   std::size_t written_spans = 0;  ///< of range shards, for incremental backups
+  std::size_t dead_spans = 0;     ///< of range shards, which scans pass without reading them
 
   // Within the pool, these bound what cannot be evicted.
   std::size_t memtable = 0;         ///< of one engine, before it is written to a table

@@ -9,7 +9,8 @@ namespace {
 TEST(Memory, SharesAreWithinTheWhole) {
   for (std::size_t memory = kMemoryMin; memory < std::size_t{64} << 30; memory += memory / 7) {
     const MemoryShares shares = SharesOfMemory(memory);
-    const std::size_t all = shares.cache_pool + shares.mutations + shares.written_spans;
+    const std::size_t all =
+        shares.cache_pool + shares.mutations + shares.written_spans + shares.dead_spans;
     EXPECT_LE(all, memory - (64u << 20)) << memory;
     // The control keyspace's, the cells', the registers' and the raft groups' engines have two each
     // while they are flushed.
