@@ -212,6 +212,7 @@ coterie_cluster_test(verify_transactions_long verify/e2e_verify_transactions.py 
 coterie_cluster_test(verify_kafka_peer_long verify/verify_kafka_peer.py PACKAGES kafka_software)
 coterie_cluster_test(verify_stores_long verify/verify_stores_long.py ENVIRONMENT RUNS=5 PACKAGES cassandra s3_server TIMEOUT 7200)
 coterie_cluster_test(postgres_applications_long applications/postgres_applications.py PACKAGES libraries mlflow node superset)
+coterie_cluster_test(postgres_job_queue_long applications/postgres_job_queue.py PACKAGES libraries TIMEOUT 7200)
 coterie_cluster_test(postgres_rails_long applications/postgres_rails.py)
 foreach(name prefect synapse wagtail)
   coterie_cluster_test(postgres_${name}_long applications/postgres_${name}.py PACKAGES ${name})

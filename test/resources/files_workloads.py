@@ -197,7 +197,6 @@ class ListBehindVersions(BucketCost):
 
 class ListBehindDeletions(BucketCost):
     name = "ListObjectsV2 of one key; size: objects before it that were deleted within the history period"
-    reads = LINEAR  # snapshots and feeds still need their rows
     bucket = "deleted"
 
     def fill(self, client, size):

@@ -164,9 +164,8 @@ COSTS = [
     Operation("update", "UPDATE of one row; size: its earlier updates", UPDATES[0], 1, rows=20, history=UPDATES),
     Operation("versions", "A scan of 20 rows; size: earlier updates of one", "SELECT count(n) FROM {table}", [(20,)],
               rows=20, history=UPDATES),
-    # Snapshots still need the deleted rows, so a scan steps over each until it is purged.
     Operation("queue", "ORDER BY id LIMIT 1; size: rows before it deleted within `history`", "SELECT id FROM {table} ORDER BY id LIMIT 1",
-              lambda size: [(size,)], history=DELETES, reads=LINEAR),
+              lambda size: [(size,)], history=DELETES),
     Operation("cursor", "The same with WHERE id >= n", "SELECT id FROM {table} WHERE id >= {size} ORDER BY id LIMIT 1",
               lambda size: [(size,)], history=DELETES),
     Operation("lock", "An advisory lock; size: rows", "SELECT pg_try_advisory_xact_lock({size})", [(True,)]),
