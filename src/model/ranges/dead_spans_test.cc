@@ -25,6 +25,7 @@
 #include "storage/skip_limit.h"
 #include "txn/mutants.h"
 #include "txn/range_removal.h"
+#include "txn/sorted_block.h"
 
 namespace coterie::ranges {
 namespace {
@@ -471,6 +472,21 @@ TEST_P(QueueCost, KeysThatComeBackCostNoSeeksForLong) {
   Write(Jobs(0, 1000));
   Poll(1000);
   EXPECT_LE(Poll(1000), 3100U);  // each has three versions
+}
+
+TEST_P(QueueCost, ABlockThatIsIngestedIntoADeadSpanIsRead) {
+  Finish(0, 1000);
+  Poll(0);
+  Purge();
+  txn::BlockBuilder block;
+  for (const auto& [key, value] : Jobs(500, 503)) block.Add(key, value);
+  txn::Request request;
+  txn::Ingest& ingest = *request.mutable_ingest();
+  ingest.set_block(block.Take());
+  *ingest.mutable_span() = txn::Summarize(ingest.block())->span;
+  ingest.set_at(++now);
+  ASSERT_TRUE(Apply(request));
+  EXPECT_LE(Poll(3), 20U);
 }
 
 TEST_P(QueueCost, ManyRangeDeletionsCostOnlyTheFirstScan) {
