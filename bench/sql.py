@@ -11,9 +11,9 @@ usage: bench/sql.py [--only LINE,...] [--nodes 1,3] [--rounds N] [--no-postgres]
 
 One line, quickly: bench/sql.py --only index --rows 200000 --rounds 1 --no-postgres
 
-PostgreSQL is as Debian sets it up, with fsync on and over TCP. One Coterie node is compared with one server, and three nodes with a primary
-and two standbys; in both, two servers have each write on their disks. CPU time is that of all servers together, from /proc, and on a busy
-machine it is the figure to go by. Nothing here passes or fails.
+PostgreSQL is as Debian sets it up, with fsync on and over TCP, but its shared buffers are as large as a node's whole memory. One Coterie node
+is compared with one server, and three nodes with a primary and two standbys; in both, two servers have each write on their disks. CPU time
+is that of all servers together, from /proc, and on a busy machine it is the figure to go by. Nothing here passes or fails.
 """
 
 import argparse
@@ -33,6 +33,7 @@ from compare import Coterie, arguments, commit, cpu_seconds, in_turns, machine
 
 BIN = Path("/usr/lib/postgresql/15/bin")
 ADDRESS = "127.0.65.1"
+MEMORY_MIB = 512  # of a demo's node
 LOADS = {"select": ("point select, pgbench -S", ["-S"]), "tpcb": ("TPC-B-like transaction", [])}
 HOT = """\\set a random(1, 100)
 \\set b random(1, 100)
@@ -45,6 +46,7 @@ FIGURES = [("per_second", "calls/s", True), ("latency_ms", "latency ms", False),
            ("sent_back", "% sent back (40001, 40P01)", False)]
 COUNTERS = {"requests to shards": "coterie_transaction_requests_total", "heartbeat rounds": "coterie_raft_read_rounds_total",
             "log entries": "coterie_raft_proposed_entries_total", "disk syncs": "coterie_wal_syncs_total"}
+TOTALS = {"compactions in the run": "coterie_engine_compactions_total"}
 
 Figures = dict[str, float]
 Rounds = dict[str, list[dict[str, Figures]]]  # by system, round and load
@@ -88,6 +90,8 @@ class Postgres:
             self.directory.parent.chmod(0o755)
             shutil.chown(self.directory, "postgres")
         self.run("initdb", "-D", self.directory / "0", "-U", "postgres", "-A", "trust", "--locale=C", "--encoding=UTF8")
+        with (self.directory / "0/postgresql.conf").open("a") as settings:
+            settings.write(f"shared_buffers = {MEMORY_MIB}MB\n")
         for number in range(self.nodes):
             data = self.directory / str(number)
             if number > 0:
@@ -147,7 +151,7 @@ class OneNode(Coterie):
         for endpoint in self.endpoints:
             with urllib.request.urlopen(f"http://{endpoint}/metrics", timeout=60) as response:
                 text += response.read().decode()
-        return {label: sum(map(float, re.findall(rf"^{metric}(?:{{.*}})? (\S+)$", text, re.M))) for label, metric in COUNTERS.items()}
+        return {label: sum(map(float, re.findall(rf"^{metric}(?:{{.*}})? (\S+)$", text, re.M))) for label, metric in (COUNTERS | TOTALS).items()}
 
     def set_leases(self, value):
         subprocess.run([self.binary, "set", "leader_leases", value, "--keyspace", "postgres", "--dir", self.directory],
@@ -187,19 +191,21 @@ def settle(system: Postgres | OneNode, seconds: int = 60) -> float:
     return system.cpu() - first
 
 
-def measure_load(system: Postgres | OneNode, words: list, options: argparse.Namespace) -> Figures:
-    """CPU time and counters include the work after the last reply."""
+def measure_load(system: Postgres | OneNode, words: list, options: argparse.Namespace, reports: list[str] | None = None) -> Figures:
+    """CPU time and counters include the work after the last reply. `reports` gets all that pgbench prints."""
     settle(system)
     pgbench = ["-n", "-M", options.protocol, "-c", options.clients, *words]
-    run("pgbench", system, *pgbench, "-T", min(3, options.seconds))  # leaders and caches settle
+    warm_up = run("pgbench", system, *pgbench, "-T", min(3, options.seconds))  # leaders and caches settle
     counters, before = system.counters(), system.cpu()
     out = run("pgbench", system, *pgbench, "-T", options.seconds)
     spent = system.cpu() - before + settle(system)
+    if reports is not None:
+        reports += [warm_up, out]
     done = max(int(re.search(r"actually processed: (\d+)", out).group(1)), 1)
     failed = int(re.search(r"failed transactions: (\d+)", out).group(1))
     return {"per_second": float(re.search(r"tps = ([\d.]+)", out).group(1)), "cpu_us": spent * 1e6 / done,
             "latency_ms": float(re.search(r"latency average = ([\d.]+)", out).group(1)), "sent_back": 100 * failed / (done + failed),
-            **{label: (value - counters[label]) / done for label, value in system.counters().items()}}
+            **{label: (value - counters[label]) / (1 if label in TOTALS else done) for label, value in system.counters().items()}}
 
 
 def measure_hot(system, options, directory):
@@ -300,9 +306,9 @@ def print_loads(rounds: Rounds, pairs: list[tuple[type, type]]) -> None:
                 ratio = quotient(ours, theirs) if more_is_better else quotient(theirs, ours)
                 if theirs or ours:
                     compared.append([pair[1].nodes, load, label, theirs, ours, ratio])
-            counted.append([pair[1].nodes, load, *(median(rounds, pair[1], load, label) for label in COUNTERS)])
+            counted.append([pair[1].nodes, load, *(median(rounds, pair[1], load, label) for label in COUNTERS | TOTALS)])
     print_table(["nodes", "load", "figure", "PostgreSQL", "Coterie", "ratio"], compared)
-    print_table(["nodes", "Coterie, for each call", *COUNTERS], counted)
+    print_table(["nodes", "Coterie, for each call", *COUNTERS, *TOTALS], counted)
 
 
 def print_bulk(rounds: Rounds, options: argparse.Namespace) -> None:
