@@ -16,8 +16,10 @@ using What = RangeStep::What;
 /// Neighbours merge if together they have less than this part of what splits one.
 constexpr std::uint64_t kMergedBytesPart = 4;
 constexpr double kMergedRequestsPart = 10;
-/// A shard follows its gateway from this fraction of the load that splits it.
+/// Shards follow their gateway once they together have this fraction of the load that splits one.
 constexpr double kFollowedRequestsPart = 5;
+/// A shard with less stays where it is. Its few requests may be scans, which gain from other nodes.
+constexpr double kFollowingRequestsPart = 30;
 
 // With RangeRules::many_leaders.
 /// Shards with this many requests a second change leaders for their requests, not for the counts.
@@ -47,6 +49,7 @@ class Steps {
     COT_ASSERT(shards_.size() == loads_.size());
     for (std::size_t n = 0; n < loads_.size(); ++n) {
       taken_[n] = loads_[n].busy || loads_[n].leader == NodeId();
+      if (MayFollowGateway(n)) gateway_requests_[loads_[n].gateway] += loads_[n].requests;
       if (!loads_[n].copying) continue;
       for (const ShardReplica& replica : shards_[n].replicas) ++work_[replica.node].copying;
     }
@@ -88,15 +91,24 @@ class Steps {
     return true;
   }
 
-  /// Calling a remote leader costs the gateway about as much as serving the request itself.
-  bool FollowsGateway(std::size_t n) const {
+  bool MayFollowGateway(std::size_t n) const {
     const RangeLoad& load = loads_[n];
     const auto is_gateway = [&](const ShardReplica& replica) {
       return replica.node == load.gateway && CanTakeOver(rules_.may_lead, shards_[n], replica);
     };
     return rules_.split_requests > 0 &&
-           load.requests >= rules_.split_requests / kFollowedRequestsPart &&
+           load.requests >= rules_.split_requests / kFollowingRequestsPart &&
            std::ranges::any_of(shards_[n].replicas, is_gateway);
+  }
+
+  /// Calling a remote leader costs the gateway about as much as serving the request itself, and
+  /// the leaders of one node share their heartbeats and disk syncs.
+  bool FollowsGateway(std::size_t n) const {
+    if (!MayFollowGateway(n)) return false;
+    const RangeLoad& load = loads_[n];
+    const double requests =
+        rules_.many_leaders ? load.requests : gateway_requests_.at(load.gateway);
+    return requests >= rules_.split_requests / kFollowedRequestsPart;
   }
 
   void Follow(std::size_t n) {
@@ -202,6 +214,7 @@ class Steps {
   const RangeRules& rules_;
   std::vector<bool> taken_;
   std::unordered_map<NodeId, NodeWork> work_;
+  std::unordered_map<NodeId, double> gateway_requests_;  // of the shards that may follow each
   std::vector<RangeStep> steps_;
 };
 

@@ -78,6 +78,19 @@ TEST_F(RangeStepsTest, BusyShardsAreLedByTheirGateway) {
   EXPECT_EQ(Steps(), "lead 1 by n2");
 }
 
+TEST_F(RangeStepsTest, TheShardsOfOneGatewayCountTogether) {
+  Make({20, 20, 20});
+  for (RangeLoad& load : loads_) load.gateway = NodeId(1);
+  for (RangeLoad& load : loads_) load.requests = 90;
+  EXPECT_EQ(Steps(), "");
+  loads_[0].requests = 250;
+  EXPECT_EQ(Steps(), "lead 2 by n1; lead 3 by n1");
+  loads_[2].requests = 20;
+  EXPECT_EQ(Steps(), "lead 2 by n1");
+  loads_[1].gateway = NodeId(3);
+  EXPECT_EQ(Steps(), "");
+}
+
 TEST_F(RangeStepsTest, AShardWithOneGatewayIsSplitLater) {
   Make({20});
   rules_.gateway_factor = 10;
