@@ -9,6 +9,7 @@
 #include <rocksdb/slice_transform.h>
 #include <rocksdb/snapshot.h>
 #include <rocksdb/table.h>
+#include <rocksdb/table_properties.h>
 #include <rocksdb/write_batch.h>
 #include <rocksdb/write_buffer_manager.h>
 #include <sys/resource.h>
@@ -177,15 +178,31 @@ const rocksdb::Snapshot* SnapshotOf(const ReadView* view) {
   return view == nullptr ? nullptr : static_cast<const RocksView*>(view)->snapshot();
 }
 
+/// What compression saves in the files below the first level.
+std::uint64_t BytesSavedByCompression(rocksdb::DB& db, const rocksdb::LevelMetaData& first_level) {
+  rocksdb::TablePropertiesCollection tables;
+  if (!db.GetPropertiesOfAllTables(&tables).ok()) return 0;
+  for (const auto& file : first_level.files) tables.erase(file.db_path + file.name);
+  std::uint64_t saved = 0;
+  for (const auto& [path, table] : tables) {
+    // Keys share their prefixes in any file, so only values count.
+    saved += table->raw_value_size - std::min(table->raw_value_size, table->data_size);
+  }
+  return saved;
+}
+
 /// Whether the first level is larger than all others, so that most of the database may be garbage.
-/// Merging it then rewrites no more old bytes than new ones.
+/// Merging it then rewrites no more old bytes than new ones. Ingested files are compressed and
+/// flushed ones are not, so their sizes on disk would not tell.
 bool IsMostlyUnmerged(rocksdb::DB& db) {
   std::uint64_t all = 0;
   db.GetIntProperty(rocksdb::DB::Properties::kLiveSstFilesSize, &all);
   if (all < kEarlyMergeBytesMin || all > 2 * kFirstLevelBytes) return false;
   rocksdb::ColumnFamilyMetaData levels;
   db.GetColumnFamilyMetaData(&levels);
-  return levels.levels.front().size >= std::max(kEarlyMergeBytesMin, levels.size / 2);
+  const rocksdb::LevelMetaData& first = levels.levels.front();
+  return first.size >= std::max(kEarlyMergeBytesMin, levels.size / 2) &&
+         first.size >= (levels.size + BytesSavedByCompression(db, first)) / 2;
 }
 
 /// What RocksDB's own threads report: kept until the reactor asks.

@@ -135,6 +135,35 @@ runtime::Task<void> IngestBetweenOtherKeys(runtime::World* world, std::string di
 // After one compaction, the files of an ascending load are not merged with the keys around them.
 TEST(RocksCosts, IngestedFilesAreNotRewritten) { RunInTemporaryDirectory(IngestBetweenOtherKeys); }
 
+runtime::Task<void> WriteOverCompressedFile(runtime::World* world, std::string dir) {
+  constexpr int kKeys = 6000;
+  constexpr int kKeysOfFlush = kKeys / 5;
+  const std::string value(4000, 'v');
+  auto engine = co_await RocksEngineFactory()(*world, dir);
+  COT_ASSERT(engine.has_value());
+  const auto for_each = [&value](const SortedRecords::Visitor& visit) {
+    for (int i = 0; i < kKeys; ++i) visit(CostKey(i), value);
+  };
+  const auto ingestion = (*engine)->Ingest({.for_each = for_each, .bytes = kKeys * value.size()});
+  while (!ingestion->Poll().value()) co_await runtime::Sleep(world->executor(), 1ms);
+  const std::filesystem::path loaded = TableFilesIn(dir).at(0);
+  for (std::size_t flushes = 1; flushes <= 4; ++flushes) {
+    Batch batch;
+    for (int i = 0; i < kKeysOfFlush; ++i) batch.Put(CostKey(i), value);
+    EXPECT_TRUE((*engine)->Write(std::move(batch)));
+    const Status flushed = co_await (*engine)->Flush();
+    EXPECT_TRUE(flushed);
+    co_await runtime::Sleep(world->executor(), 100ms);  // a merge would begin
+    EXPECT_EQ(TableFilesIn(dir).size(), 1 + flushes);
+  }
+  EXPECT_TRUE(std::filesystem::exists(loaded));
+}
+
+// A loaded table is small on disk, but rewriting it costs as much as its uncompressed bytes do.
+TEST(RocksCosts, FewWritesDoNotRewriteACompressedLoad) {
+  RunInTemporaryDirectory(WriteOverCompressedFile);
+}
+
 runtime::Task<void> SeekBesideLargeFile(runtime::World* world, std::string dir) {
   auto engine = co_await RocksEngineFactory()(*world, dir);
   COT_ASSERT(engine.has_value());
