@@ -330,7 +330,8 @@ runtime::Task<Result<txn::Reply>> RangeGroup::Answer(txn::Request request, Term 
       co_await attempts.Fetch();
       continue;
     }
-    COT_CO_ASSIGN(Decision decision, std::move(decided));
+    if (!decided) co_return std::unexpected(std::move(decided.error()));
+    Decision& decision = *decided;
     WakeWaiters(locks_, decision.released);
     if (decision.what == Do::kAnswer) co_return std::move(decision.reply);
     if (decision.what == Do::kPropose) {
