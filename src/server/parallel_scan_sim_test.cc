@@ -33,6 +33,7 @@ TEST(ParallelScanSim, OtherCoresGiveTheSameResultsAndErrors) {
             "");
   cluster.sim().RunFor(10s);
   EXPECT_EQ(ask("SELECT id FROM t WHERE id + 0 > 44000 LIMIT 1"), "44001 ");
+  EXPECT_EQ(ask("SELECT sum(id::float8) FROM t"), "1012522500 ");
   EXPECT_EQ(parallel_rows(), 0U);
   EXPECT_EQ(ask("SELECT count(*), sum(id) FROM t GROUP BY id % 2 ORDER BY 2"),
             "22500 506250000 22500 506272500 ");

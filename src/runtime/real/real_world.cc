@@ -181,8 +181,13 @@ bool RealWorld::HasSpareCore() {
   static const std::size_t other_cores = ProcessorsNow() - 1;
   // One more is queued for each core, so that none is idle while the reactor computes.
   if (computations.load(std::memory_order_relaxed) >= 2 * other_cores) return false;
-  if (!compute_pool_) compute_pool_.emplace(reactor_, std::min(other_cores, kComputeThreadsMax));
-  return !reactor_.failure();  // the threads could not start
+  if (!compute_pool_) {
+    compute_pool_.emplace(reactor_, std::min(other_cores, kComputeThreadsMax));
+    if (const std::optional<Error>& failure = reactor_.failure())
+      log_.Warn("runtime", "this reactor's scans use one core until a restart: {}",
+                Describe(*failure));
+  }
+  return !reactor_.failure();
 }
 
 Task<void> RealWorld::Compute(std::function<void()> work) {

@@ -13,6 +13,13 @@ namespace coterie::sql {
 
 namespace {
 
+/// Such a sum is rounded where pages end, which must not depend on which cores are idle.
+bool SumsReals(const pushdown::Fold& fold) {
+  return std::ranges::any_of(fold.aggregates(), [](const pushdown::Aggregate& one) {
+    return one.kind() == pushdown::Aggregate::SUM && one.argument().type() == type_oid::kFloat8;
+  });
+}
+
 /// Builds a program, and tries each part on the compiler that the shards have.
 class ProgramBuilder {
  public:
@@ -34,10 +41,10 @@ class ProgramBuilder {
   std::shared_ptr<const PushedScan> Build(const Group* group, const RuntimeFilter::Key* filters) {
     auto out = std::make_shared<PushedScan>();
     if (!checker_.SetColumns(program_)) return out;
-    program_.set_reads_all(!MayStopEarly(scan_, group));
     for (const ExprPtr& condition : scan_.condition) AddCondition(condition);
     for (; filters != nullptr; filters = filters->next) AddRuntimeFilter(*filters);
     if (group != nullptr && residual_.empty() && scan_.key_place < 0) AddFold(*group);
+    program_.set_reads_all(!MayStopEarly(scan_, group) && !SumsReals(program_.fold()));
     if (conjuncts_.arguments_size() == 1) {
       program_.mutable_filter()->Swap(conjuncts_.mutable_arguments(0));
     } else if (conjuncts_.arguments_size() > 1) {
