@@ -11,6 +11,7 @@
 #include "node/ordered/forward.h"
 #include "node/ordered/proposals.h"
 #include "node/shards/parallel_scan.h"
+#include "runtime/lane.h"
 #include "storage/nonblocking_read.h"
 #include "storage/write_stall.h"
 #include "txn/departures.h"
@@ -169,29 +170,32 @@ runtime::Task<Result<txn::Reply>> RangeGroup::Ask(txn::Request request, Instant 
   return Serve(host_.self, std::move(request), deadline);
 }
 
-runtime::Task<Result<txn::Reply>> RangeGroup::Serve(NodeId from, txn::Request request,
+// This is no coroutine, because each frame on a request's way moves its reply twice.
+runtime::Task<Result<txn::Reply>> RangeGroup::Serve(NodeId from, txn::Request&& request,
                                                     Instant deadline) {
   // However far ahead: the coordinator may have that time from what another shard has stored.
-  COT_CO_TRY(clock_.Observe(clock::HybridTime(request.clock()), world_.WallNow()));
+  if (auto seen = clock_.Observe(clock::HybridTime(request.clock()), world_.WallNow()); !seen)
+    return runtime::Ready<txn::Reply>(std::unexpected(std::move(seen.error())));
+  if (IsPast(request)) return ReadPast(std::move(request), deadline);
   const ReplicaStatus status = replica().status();
-  if (!status.leading || IsPast(request)) {
-    auto answer = IsPast(request) ? ReadPast(std::move(request), deadline)
-                                  : ForwardToLeader<txn::Reply>(&replica(), Method::kRange,
-                                                                std::move(request), deadline);
-    auto reply = co_await std::move(answer);
-    co_return reply;
-  }
+  if (!status.leading)
+    return ForwardToLeader<txn::Reply>(&replica(), Method::kRange, std::move(request), deadline);
   load_.NoteOrigin(from);
   const bool governs = request.has_split() || request.has_freeze() || request.has_page() ||
                        request.has_lead() || request.has_halve() || request.has_measure();
-  auto answered = governs              ? Govern(std::move(request), status.term, deadline)
-                  : request.has_many() ? LeadMany(std::move(request), status.term, deadline)
-                                       : Lead(std::move(request), status.term, deadline);
-  auto reply = co_await std::move(answered);
-  if (reply) {
-    reply->set_clock(Tick().value);
-    reply->set_leader(host_.self.value);
-  }
+  if (governs) return Stamped(Govern(std::move(request), status.term, deadline));
+  if (request.has_many()) return Stamped(LeadMany(std::move(request), status.term, deadline));
+  return Lead(std::move(request), status.term, deadline);
+}
+
+void RangeGroup::Stamp(txn::Reply& reply) {
+  reply.set_clock(Tick().value);
+  reply.set_leader(host_.self.value);
+}
+
+runtime::Task<Result<txn::Reply>> RangeGroup::Stamped(runtime::Task<Result<txn::Reply>> answer) {
+  auto reply = co_await std::move(answer);
+  if (reply) Stamp(*reply);
   co_return reply;
 }
 
@@ -239,7 +243,8 @@ runtime::Task<Result<txn::Reply>> RangeGroup::Lead(txn::Request request, Term te
   }
   if (request.has_read() && request.read().at() == 0) request.mutable_read()->set_at(Tick().value);
   // The barrier tells a quorum that this time is over, before anything is read at it.
-  (void)clock_.Observe(TimeOf(request), world_.WallNow());
+  if (const clock::HybridTime at = TimeOf(request); at > clock_.last())
+    (void)clock_.Observe(at, world_.WallNow());
   if (NeedsBarrier(request) || (caught_up_ != term && NeedsCatchUp(request))) {
     COT_CO_TRY(co_await CatchUp(term, deadline));
   }
@@ -255,6 +260,7 @@ runtime::Task<Result<txn::Reply>> RangeGroup::Lead(txn::Request request, Term te
     COT_CO_TRY(co_await CatchUp(term, deadline));
     if (!Leads(term)) co_return Fail(ErrorCode::kNotLeader);
   }
+  if (reply) Stamp(*reply);
   co_return reply;
 }
 

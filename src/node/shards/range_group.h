@@ -99,7 +99,11 @@ class RangeGroup final : public RangeReplica, public ModelGroup {
   RangeGroup(const GroupHost& host, ShardId shard, RangeStart among);
   RaftReplica& replica() { return group_->replica(); }
   runtime::Task<Result<std::string>> OnAsk(NodeId from, std::string body, Instant deadline);
-  runtime::Task<Result<txn::Reply>> Serve(NodeId from, txn::Request request, Instant deadline);
+  /// Await it at once.
+  runtime::Task<Result<txn::Reply>> Serve(NodeId from, txn::Request&& request, Instant deadline);
+  /// Adds this leader's ID and clock.
+  void Stamp(txn::Reply& reply);
+  runtime::Task<Result<txn::Reply>> Stamped(runtime::Task<Result<txn::Reply>> answer);
   runtime::Task<Result<txn::Reply>> Lead(txn::Request request, Term term, Instant deadline);
   runtime::Task<Result<txn::Reply>> LeadMany(txn::Request together, Term term, Instant deadline);
   /// Of what is asked together: after so many bytes of answers it is to be asked for again.

@@ -132,7 +132,8 @@ runtime::Task<Result<txn::Reply>> Transactions::AskLeader(ShardId shard, txn::Re
                             .target = first.read().past() ? Target::kAnyReplica : Target::kLeader};
   auto reply = co_await host_.shards.Call(shard, std::move(request), options);
   if (!reply) co_return reply;
-  (void)clock_.Observe(clock::HybridTime(reply->clock()), host_.world.WallNow());
+  if (const clock::HybridTime at(reply->clock()); at > clock_.last())
+    (void)clock_.Observe(at, host_.world.WallNow());
   for (const txn::Owner& holder : reply->waits()) scope_.Spawn(ReleaseIfOrphaned(shard, holder));
   co_return reply;
 }
