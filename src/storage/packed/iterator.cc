@@ -94,7 +94,8 @@ CachedBlock* PackedIterator::FindOrLoad(std::string_view position, ReadDirection
     return block;
   }
   if (steps_ < load_after_) {
-    const bool tried = source_.credit.OnMiss(source_.stored, blocks, position, direction);
+    const bool tried = source_.credit.OnMiss(source_.stored, blocks, position, direction,
+                                             {.lower = lower_, .upper = upper_});
     return tried ? blocks.Find(position, direction) : nullptr;
   }
   if (loader_ == nullptr) loader_ = std::make_unique<BlockLoader>(source_.stored, blocks);

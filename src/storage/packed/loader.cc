@@ -19,8 +19,8 @@ constexpr std::size_t kLoadSkipsMax = 4096;
 // Costs, in steps of the Engine.
 constexpr std::size_t kStepsOfSeek = 32;
 constexpr std::size_t kLoadedBytesOfStep = 512;
-/// A block on probation is seldom read again, so few are loaded.
-constexpr std::size_t kProbationCostFactor = 16;
+/// A block on probation is seldom read again, and an obstacle stays, so such loads must be rare.
+constexpr std::size_t kUselessLoadFactor = 16;
 
 }  // namespace
 
@@ -65,6 +65,7 @@ BlockLoader::Loaded BlockLoader::ReadBlock(KeyInterval keys, ReadDirection direc
   loaded.reached_end =
       !at_->Valid() && (at_->status().has_value() || COT_PACKED_MUTANT(kReadErrorIsEnd));
   if (!loaded.reached_end && draft_.size() == 0) {
+    loaded.obstructed = at_->Valid() || SkipLimit::Reached(at_->status());
     at_.reset();
     return loaded;
   }
@@ -83,12 +84,14 @@ BlockLoader::Loaded BlockLoader::ReadBlock(KeyInterval keys, ReadDirection direc
 }
 
 bool LoadCredit::OnMiss(const Engine& stored, BlockMap& blocks, std::string_view position,
-                        ReadDirection direction) {
+                        ReadDirection direction, KeyInterval reader_bounds) {
   Earn(kStepsOfSeek);
   if (steps_ <= 0) return false;
   BlockLoader loader(stored, blocks);
   const BlockLoader::Loaded ahead = loader.Load(position, direction, blocks.space());
   Spend(ahead);
+  // The obstacle may lie beyond the reader's bounds, as for the poll of an empty queue.
+  if (ahead.obstructed) Spend(loader.Load(position, direction, reader_bounds));
   // Otherwise lookups in the opposite order would load one record each.
   if (ahead.reached_end && ahead.bytes < kPackedBlockBytes.value() / 2) {
     const bool forward = direction == ReadDirection::kForward;
@@ -99,7 +102,8 @@ bool LoadCredit::OnMiss(const Engine& stored, BlockMap& blocks, std::string_view
 }
 
 void LoadCredit::Spend(const BlockLoader::Loaded& loaded) {
-  steps_ -= static_cast<std::int64_t>(loaded.work * (loaded.admitted ? 1 : kProbationCostFactor));
+  const bool useful = loaded.admitted && !loaded.obstructed;
+  steps_ -= static_cast<std::int64_t>(loaded.work * (useful ? 1 : kUselessLoadFactor));
 }
 
 }  // namespace coterie::storage

@@ -21,6 +21,7 @@ class BlockLoader {
     std::size_t bytes = 0;
     std::size_t work = 0;  ///< in steps of the Engine
     bool admitted = true;
+    bool obstructed = false;   ///< by deleted entries or a large record, before it had any record
     bool reached_end = false;  ///< of what could be loaded
   };
 
@@ -53,7 +54,7 @@ class LoadCredit {
   void OnHit() { Earn(kForHit); }
   /// Returns whether it has tried a load. `position` does not refer to the map's blocks.
   bool OnMiss(const Engine& stored, BlockMap& blocks, std::string_view position,
-              ReadDirection direction);
+              ReadDirection direction, KeyInterval reader_bounds = {});
 
  private:
   static constexpr std::int64_t kForHit = 4;
