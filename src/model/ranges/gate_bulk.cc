@@ -43,7 +43,7 @@ Result<Gate::Decision> Gate::DecideSpanDeletion(const txn::Request& request, Hyb
   decision.command.mutable_delete_span()->set_at(at);
   if (deletion.undone()) return decision;
   COT_ASSIGN(const bool locked, HasLockOnCoveredKey(deletion));
-  if (locked) {
+  if (locked || locks_.ranges().HasOthersIn(span, deletion.owner().id())) {
     Decision refusal;
     refusal.reply.set_result(txn::Reply::LOCKED);
     return refusal;
@@ -58,6 +58,8 @@ Result<Gate::Decision> Gate::DecideSpanDeletion(const txn::Request& request, Hyb
 Result<bool> Gate::IsFreeForPage(const std::string& key, const txn::PageLock& lock,
                                  HybridTime now) const {
   const txn::Id& id = lock.owner().id();
+  const bool removes = static_cast<txn::LockMode>(lock.mode()) == txn::LockMode::kExclusive;
+  if (removes && locks_.RangeInTheWay(key, id) != nullptr) return false;
   if (IsUnsettled(key, UINT64_MAX) || locks_.SpanInTheWay(key, lock.owner()) != nullptr ||
       locks_.InTheWay(key, id, static_cast<txn::LockMode>(lock.mode()), now) != nullptr) {
     return false;

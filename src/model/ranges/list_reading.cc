@@ -95,6 +95,7 @@ class ListReader {
 
   Result<bool> AddKey(std::string_view key, std::string& results) {
     if (has_intents_) {
+      work_ += kOrdinaryWork;
       COT_ASSIGN(const auto intent, lookups_.IntentOn(key_.assign(key)));
       if (intent) return false;
     }
