@@ -17,7 +17,7 @@ namespace {
 /// Of one shard. An eviction visits all of its spans at once.
 constexpr Knob kDeadSpanBytesMax("ranges.dead_span_bytes", 4U << 20, 1024);
 constexpr Knob kAdjacentDeadSpansMax("ranges.adjacent_dead_spans", 32);
-constexpr Knob kSeeksInRunMax("ranges.seeks_in_run", 1024);
+constexpr Knob kSeeksInRunMax("ranges.seeks_in_run", 256);
 constexpr std::size_t kDeadSpanOverhead = 160;
 
 struct DeadSpanMemory {
