@@ -96,8 +96,9 @@ class Steps {
     const auto is_gateway = [&](const ShardReplica& replica) {
       return replica.node == load.gateway && CanTakeOver(rules_.may_lead, shards_[n], replica);
     };
-    return rules_.split_requests > 0 &&
-           load.requests >= rules_.split_requests / kFollowingRequestsPart &&
+    // One that has followed stays down to half of that, or it would go back and forth.
+    const double part = kFollowingRequestsPart * (load.leader == load.gateway ? 2 : 1);
+    return rules_.split_requests > 0 && load.requests >= rules_.split_requests / part &&
            std::ranges::any_of(shards_[n].replicas, is_gateway);
   }
 

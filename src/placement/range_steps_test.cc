@@ -91,6 +91,18 @@ TEST_F(RangeStepsTest, TheShardsOfOneGatewayCountTogether) {
   EXPECT_EQ(Steps(), "");
 }
 
+TEST_F(RangeStepsTest, AShardStaysAtItsGatewayWithFewerRequests) {
+  Make({20, 20});
+  for (RangeLoad& load : loads_) load.gateway = NodeId(1);
+  loads_[0].requests = 1000;
+  loads_[1].requests = 40;
+  EXPECT_EQ(Steps(), "");
+  loads_[1].leader = NodeId(1);
+  EXPECT_EQ(Steps(), "");
+  loads_[1].requests = 20;
+  EXPECT_EQ(Steps(), "lead 2 by n2");
+}
+
 TEST_F(RangeStepsTest, AShardWithOneGatewayIsSplitLater) {
   Make({20});
   rules_.gateway_factor = 10;
