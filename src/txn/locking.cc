@@ -25,9 +25,14 @@ Status Transaction::Lock(std::vector<std::string> keys, LockMode mode, IfLocked 
   keys.erase(same.begin(), same.end());
   if (!keys.empty() && keys.front().empty()) return Fail(ErrorCode::kEmptyKey);
   const std::size_t locks = locked_.size() + keys.size();
+  // A range has the strength of kKeyShare, so it replaces kShared only where that would be refused.
+  const std::size_t exact_max =
+      mode == LockMode::kKeyShare ? options_.sizes.exact_locks : kLocksMax;
   const bool as_ranges = options_.key_lists && next_policy_.may_escalate &&
-                         mode <= LockMode::kShared && locks > options_.sizes.exact_locks;
-  if (keys.size() > kLocksAtOnceMax || (locks > kLocksMax && !as_ranges)) {
+                         mode <= LockMode::kShared && locks > exact_max;
+  // What was locked before the escalation must leave room for the locks that cannot escalate.
+  const std::size_t locks_max = kLocksMax + (range_locks_.empty() ? 0 : kLocksMax / 2);
+  if (keys.size() > kLocksAtOnceMax || (locks > locks_max && !as_ranges)) {
     return Fail(ErrorCode::kTooManyOperations,
                 fmt::format("A transaction may lock at most {} keys, and {} in one request.",
                             kLocksMax, kLocksAtOnceMax));

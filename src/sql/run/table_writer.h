@@ -264,6 +264,7 @@ class TableWriter {
   };
   std::map<std::string, Need> needs_;
   std::shared_ptr<Sorter> spilled_needs_;  // null: all are in needs_
+  bool has_too_many_parents_ = false;      // to lock each
   /// What must not be referred to then.
   struct Doubt {
     const TableRules::Child* child;

@@ -250,7 +250,8 @@ void SimulatedRanges::DoNext(Running& running) {
     transaction.SetLockPolicy({.only_absent = !step.append, .queue = Lock::BEHIND_READY});
   }
   const std::array all = {IfLocked::kWait, IfLocked::kWait, IfLocked::kFail, IfLocked::kSkip};
-  COT_ASSERT(transaction.Lock({step.key}, mode, all[random_.Below(all.size())]).has_value());
+  COT_ASSERT(
+      transaction.Lock({step.key}, running.asked_mode, all[random_.Below(all.size())]).has_value());
 }
 
 bool SimulatedRanges::DoLarge(Running& running) {

@@ -8,7 +8,7 @@ from protocols.postgres.e2e_sql_sizes import Client
 from resources.workloads import Node
 
 LEVELS = ("READ COMMITTED", "REPEATABLE READ", "SERIALIZABLE")
-BEYOND_EXACT_LOCKS = 34_000
+BEYOND_EXACT_LOCKS = 132_000
 
 
 def connect(demo, node="n1", work_mem="1MB"):
@@ -71,8 +71,8 @@ def range_locks_keep_parents_and_admit_other_writes(demo):
     fill(one, "parent", "id int PRIMARY KEY, code int UNIQUE, n int", "2 * g, 2 * g, 0", rows + 300)
     one.expect("CREATE TABLE child (id int REFERENCES parent, code int REFERENCES parent (code))", "CREATE TABLE")
     one.expect("INSERT INTO child SELECT 2 * g + (g = 4500)::int FROM generate_series(1, 9000) g", "23503")
-    one.expect(f"BEGIN; INSERT INTO child SELECT 2 * g FROM generate_series(1, {rows}) g", f"INSERT 0 {rows}")
-    one.expect(f"INSERT INTO child SELECT NULL, 2 * g FROM generate_series({rows + 1}, {rows + 200}) g", "INSERT 0 200")
+    one.expect(f"BEGIN; INSERT INTO child SELECT 2 * g, NULL FROM generate_series(1, {rows}) g "
+               f"UNION ALL SELECT NULL, 2 * g FROM generate_series({rows + 1}, {rows + 200}) g", f"INSERT 0 {rows + 200}")
     by_id, by_code = 2 * rows - 20, 2 * rows + 200
     removals = [f"DELETE FROM parent WHERE id = {by_id}", f"UPDATE parent SET id = -1 WHERE id = {by_id}",
                 f"DELETE FROM parent WHERE id = {by_code}", f"UPDATE parent SET code = -1 WHERE id = {by_code}"]

@@ -35,6 +35,18 @@ def rows_load_within_the_memory_bound():
         claim(peak <= MEMORY_MIB, f"the node has used at most {MEMORY_MIB} MiB", peak)
 
 
+def locks_are_exact_up_to_their_limit():
+    with SqlCluster(1, environment={"COTERIE_MEMORY": f"{MEMORY_MIB}MiB"}, stable_leaders=True) as demo:
+        one, other = connect(demo), connect(demo)
+        fill(one, "parent", "id int PRIMARY KEY", "g", 140_000)
+        one.expect("CREATE TABLE child (parent int REFERENCES parent)", "CREATE TABLE")
+        one.expect("BEGIN; INSERT INTO child SELECT id FROM parent WHERE id <= 120000 AND id <> 110000", "INSERT 0 119999")
+        other.expect("DELETE FROM parent WHERE id = 110000", "DELETE 1")
+        one.expect("INSERT INTO child SELECT id FROM parent WHERE id > 120000", "INSERT 0 20000")
+        other.expect("SET lock_timeout = 20; DELETE FROM parent WHERE id = 139000", "55P03")
+        one.expect("SELECT FROM parent WHERE id <= 2000 FOR SHARE; COMMIT", "COMMIT")
+
+
 def a_new_leader_leaves_no_orphan():
     with SqlCluster(stable_leaders=True, table_shards=0) as demo:
         def leader():
@@ -57,4 +69,4 @@ def a_new_leader_leaves_no_orphan():
 
 
 if __name__ == "__main__":
-    main(rows_load_within_the_memory_bound, a_new_leader_leaves_no_orphan, seconds=3400)
+    main(rows_load_within_the_memory_bound, locks_are_exact_up_to_their_limit, a_new_leader_leaves_no_orphan, seconds=3400)

@@ -15,6 +15,7 @@
 #include "sql/run/inner.h"
 #include "sql/run/locking.h"
 #include "sql/run/reached_tables.h"
+#include "sql/run/spill/row_store.h"
 #include "sql/run/spill/sorter.h"
 #include "sql/run/table_writer.h"
 #include "sql/run/write/triggers.h"
@@ -22,6 +23,7 @@
 #include "sql/state/session_state.h"
 #include "sql/state/work.h"
 #include "sql/types/type.h"
+#include "txn/transaction.h"
 
 namespace coterie::sql {
 
@@ -67,6 +69,23 @@ SqlError MissingParent(const SessionState& session, const Table& child,
                   child.name(), key.name()));
   error.detail = std::move(detail);
   return error;
+}
+
+/// Of the rows of SpillNeeds. Returns the most references that one foreign key has.
+Task<SqlResult<std::size_t>> KeepDistinctNeeds(Execution* x, std::shared_ptr<Sorter> sorted,
+                                               RowStore* distinct) {
+  for (std::size_t most = 0, of_key = 0;;) {
+    COT_CO_ASSIGN(Batch rows, co_await sorted->Next(kBatchRows.value()));
+    if (rows.empty()) co_return most;
+    for (Row& row : rows) {
+      if (most > 0 && row[0].text() == distinct->back()[0].text()) continue;
+      if (most > 0 && row[1].integer() != distinct->back()[1].integer()) of_key = 0;
+      most = std::max(most, ++of_key);
+      COT_CO_TRY(distinct->Add(std::move(row)));
+    }
+    COT_CO_TRY(co_await distinct->Write());
+    if (x->Count(rows.size())) COT_CO_TRY(co_await x->Rest());
+  }
 }
 
 }  // namespace
@@ -117,21 +136,24 @@ Task<SqlStatus> TableWriter::SpillNeeds() {
 
 Task<SqlStatus> TableWriter::CheckSpilledParents() {
   COT_CO_TRY(co_await SpillNeeds());
-  const std::shared_ptr<Sorter> sorted = std::exchange(spilled_needs_, nullptr);
-  for (std::string last;;) {
-    COT_CO_ASSIGN(Batch rows, co_await sorted->Next(kBatchRows.value()));
-    if (rows.empty()) co_return co_await CheckParents(/*rechecks=*/false);
-    for (Row& row : rows) {
-      if (row[0].text() == last) continue;
-      last = row[0].text();
-      const catalog::ForeignKey& key =
-          table_.stored.foreign_keys(static_cast<int>(row[1].integer()));
-      row.erase(row.begin(), row.begin() + 2);
-      needs_.try_emplace(needs_.end(), last, Need{.key = &key, .values = std::move(row)});
-      if (has_many_needs()) COT_CO_TRY(co_await CheckParents(/*rechecks=*/false));
+  RowStore distinct(x_);
+  COT_CO_ASSIGN(const std::size_t most,
+                co_await KeepDistinctNeeds(&x_, std::exchange(spilled_needs_, nullptr), &distinct));
+  const ScopedAssign escalates(has_too_many_parents_, most > txn::kLocksMax);
+  for (std::size_t at = 0; at < distinct.size(); ++at) {
+    const Row* row = distinct.Find(at);
+    if (row == nullptr) {
+      COT_CO_ASSIGN(row, co_await distinct.Load(at));
     }
-    if (x_.Count(rows.size())) COT_CO_TRY(co_await x_.Rest());
+    const catalog::ForeignKey& key =
+        table_.stored.foreign_keys(static_cast<int>((*row)[1].integer()));
+    needs_.try_emplace(needs_.end(), row->front().text(),
+                       Need{.key = &key, .values = Row(row->begin() + 2, row->end())});
+    if (has_many_needs() || at + 1 == distinct.size())
+      COT_CO_TRY(co_await CheckParents(/*rechecks=*/false));
+    if (x_.Count(1)) COT_CO_TRY(co_await x_.Rest());
   }
+  co_return SqlStatus();
 }
 
 Task<SqlStatus> TableWriter::HoldParents() {
@@ -164,13 +186,15 @@ Task<SqlStatus> TableWriter::HoldParents() {
   }
   if (keys.empty() || COT_SQL_MUTANT(kOrphans)) co_return SqlStatus();
   const ScopedAssign escalates(x_.work.lock_policy().may_escalate, true);
+  // kKeyShare escalates early, which saves the memory of exact locks that cannot suffice anyway.
+  const auto mode = has_too_many_parents_ ? txn::LockMode::kKeyShare : txn::LockMode::kShared;
   if (!in_partitions.empty()) {
-    COT_CO_ASSIGN(const Work::Held free,
-                  co_await LockKeys(&x_, keys, txn::LockMode::kShared, txn::IfLocked::kSkip));
+    COT_CO_ASSIGN(const Work::Held free, co_await LockKeys(&x_, keys, mode, txn::IfLocked::kSkip));
     std::erase_if(keys, [&free](const std::string& key) { return free.contains(key); });
     // A wait for the row itself fails with 40001 if that is moving to another partition.
     for (const auto& [key, need] : in_partitions) {
       if (free.contains(key)) continue;
+      const ScopedAssign exact(x_.work.lock_policy().may_escalate, false);
       const std::string text =
           fmt::format("SELECT 1 {} FOR KEY SHARE",
                       fk::Referred(*catalog.Find(need->key->table()), *need->key, catalog));
@@ -178,7 +202,7 @@ Task<SqlStatus> TableWriter::HoldParents() {
                                               need->values));
     }
   }
-  COT_CO_TRY(co_await LockKeys(&x_, std::move(keys), txn::LockMode::kShared));
+  COT_CO_TRY(co_await LockKeys(&x_, std::move(keys), mode));
   if (!snapshot_rows.empty())
     COT_CO_TRY(co_await CheckParentsRemain(&x_, std::move(snapshot_rows)));
   co_return x_.work.BeginStatement();
