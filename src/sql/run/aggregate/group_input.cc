@@ -175,7 +175,14 @@ void GroupInput::EncodeKey(std::size_t set, std::string& out) const {
   out.clear();
   if (plan_.sets.size() > 1) out = {static_cast<char>(set >> 8), static_cast<char>(set)};
   for (std::size_t i = 0; i < keys_.size(); ++i) {
-    if (plan_.sets[set][i]) AppendKey(plan_.keys[i]->type, keys_[i], false, out);
+    if (!plan_.sets[set][i]) continue;
+    // Only equality counts here, and an integer is shorter as a row stores it.
+    const Oid type = plan_.keys[i]->type;
+    if (type == type_oid::kInt4 || type == type_oid::kInt8) {
+      AppendValue(type, keys_[i], out);
+    } else {
+      AppendKey(type, keys_[i], false, out);
+    }
   }
 }
 

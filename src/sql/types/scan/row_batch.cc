@@ -7,6 +7,9 @@ namespace coterie::sql {
 
 namespace {
 
+constexpr std::size_t kRowsTogether = 4;
+constexpr std::size_t kPrefetchedBytes = 56;
+
 /// Whether the first byte of a value below 128 bytes is its size.
 bool BeginsWithSize(Form form) {
   return form != Form::kArray && form != Form::kRecord && form != Form::kInterval &&
@@ -86,6 +89,7 @@ Selection RowBatch::Begin(std::span<const std::string_view> rows) {
   for (std::size_t row = 0; row < rows.size(); ++row) {
     StoredValues values;
     if (!OpenStored(table_columns_, rows[row], &values)) continue;
+    __builtin_prefetch(values.bytes.data() + std::min(values.bytes.size(), kPrefetchedBytes));
     open[row] = {
         .nulls = values.nulls.data(),
         .end = values.bytes.data() + values.bytes.size(),
@@ -98,7 +102,38 @@ Selection RowBatch::Begin(std::span<const std::string_view> rows) {
   return {opened_.data(), next};
 }
 
+// Each step through a row waits for the load before it, so several rows take their steps in turn.
+// They stop together at the first value that is unusual, or that ends its row.
+inline void RowBatch::ReachTogether(const std::uint16_t* rows, std::size_t count) {
+  OpenRow* const open = rows_.data();
+  std::size_t column = open[rows[0]].reached;
+  if (column + 2 >= count) return;
+  const char** borders[kRowsTogether];
+  const char* at[kRowsTogether];
+  const char* end[kRowsTogether];
+#pragma clang loop unroll(full)
+  for (std::size_t i = 0; i < kRowsTogether; ++i) {
+    const OpenRow& row = open[rows[i]];
+    borders[i] = borders_.data() + rows[i] * stride_;
+    at[i] = borders[i][row.reached];
+    end[i] = row.end;
+    if (row.reached != column || at[i] == end[i]) return;
+    count = std::min<std::size_t>(count, row.plain);
+  }
+  const auto step = [&](std::size_t i) {
+    const auto size = static_cast<std::int8_t>(*at[i]);
+    if (size <= 0 || size >= end[i] - at[i]) return false;
+    borders[i][column + 1] = at[i] += size;
+    return true;
+  };
+  while (column < count && step(0) && step(1) && step(2) && step(3)) ++column;
+  for (std::size_t i = 0; i < kRowsTogether; ++i)
+    open[rows[i]].reached = static_cast<std::uint16_t>(column);
+}
+
 void RowBatch::Reach(Selection rows, std::size_t count) {
+  for (std::size_t i = 0; i + kRowsTogether <= rows.size(); i += kRowsTogether)
+    ReachTogether(&rows[i], count);
   OpenRow* const open = rows_.data();
   for (const std::size_t number : rows) {
     OpenRow& row = open[number];

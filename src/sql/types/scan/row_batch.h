@@ -67,6 +67,7 @@ class RowBatch {
     std::uint16_t plain;    // so many are not NULL, and begin with their size if they are short
     std::uint16_t reached;  // columns
   };
+  void ReachTogether(const std::uint16_t* rows, std::size_t count);
   void ReachAny(OpenRow& row, const char** borders, std::size_t count) const;
   template <class Short>
   void DecodeWith(std::size_t column, Selection rows, ScanValue* out, Short decode_short) const;
