@@ -41,6 +41,7 @@ class LiveWalk {
   /// Valid until the next call.
   std::string_view key() const { return versions_.key(); }
   std::string_view value() const { return versions_.found().value; }
+  const storage::PackedBlock* block() const { return versions_.block(); }
   /// As VersionWalk::VisitBlock.
   template <class Visit>
   void VisitBlock(Visit visit) {

@@ -36,7 +36,8 @@ PageBuilder::PageBuilder(const txn::Read& read, std::size_t scan_bytes_max, txn:
              (scan_ != nullptr || read.program().empty());
   if (is_long_) {
     rows_max_ = kValuesMax.value();
-    bytes_max_ = std::min(scan_bytes_max, scan_ != nullptr ? kScannedBytesMax.value() : bytes_max_);
+    const bool is_scanned = scan_ != nullptr || PinRowsIn::Current() != nullptr;
+    bytes_max_ = std::min(scan_bytes_max, is_scanned ? kScannedBytesMax.value() : bytes_max_);
   }
   if (scan_ == nullptr) rows_max_ = std::min(rows_max_, limit);
 }
@@ -47,6 +48,7 @@ std::size_t PageBuilder::work_max() const {
 
 void PageBuilder::Fill(LiveWalk& walk) {
   if (scan_ != nullptr) return FillByProgram(walk);
+  if (is_long_ && PinRowsIn::Current() != nullptr) return FillPinned(walk, *PinRowsIn::Current());
   is_long_ ? FillValues(walk) : FillItems(walk);
 }
 
@@ -76,6 +78,24 @@ void PageBuilder::FillValues(LiveWalk& walk) {
     return HasRoomAfter(value.size());
   });
   if (rows_ > 0) reply_.add_items()->set_value(std::move(values));
+}
+
+void PageBuilder::FillPinned(LiveWalk& walk, PinnedRows& out) {
+  out.rows.reserve(rows_max_);
+  std::size_t held = 0;
+  for (bool has_room = true; has_room && held < PinnedRows::kHeldBytesMax && walk.Next();) {
+    out.rows.emplace_back(out.copies.emplace_back(walk.value()));
+    held += sizeof(std::string) + walk.value().size();
+    if (!HasRoomAfter(walk.value().size())) break;
+    const std::size_t copied = rows_;
+    walk.VisitBlock([&](std::string_view value, auto /*key*/) {
+      out.rows.push_back(value);
+      return has_room = HasRoomAfter(value.size());
+    });
+    if (rows_ == copied || (!out.blocks.empty() && out.blocks.back().get() == walk.block()))
+      continue;
+    held += out.blocks.emplace_back(walk.block()->Pin())->memory_bytes();
+  }
 }
 
 void PageBuilder::FillByProgram(LiveWalk& walk) {

@@ -9,6 +9,7 @@
 #include "base/knob.h"
 #include "coterie/txn.pb.h"
 #include "model/ranges/live_walk.h"
+#include "model/ranges/pinned_rows.h"
 #include "sql/types/scan/row_scan.h"
 
 namespace coterie::ranges {
@@ -43,6 +44,7 @@ class PageBuilder {
   }
   void FillItems(LiveWalk& walk);
   void FillValues(LiveWalk& walk);
+  void FillPinned(LiveWalk& walk, PinnedRows& out);
   void FillByProgram(LiveWalk& walk);
 
   txn::Reply& reply_;

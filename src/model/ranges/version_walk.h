@@ -64,6 +64,8 @@ class VersionWalk {
   /// The engine's own deletion markers on the way to this key, or to the end.
   std::size_t markers() const { return markers_before_; }
 
+  /// The cached block of the current key, if any.
+  const storage::PackedBlock* block() const { return at_->packed().block; }
   /// The fast path of a forward scan. It moves on through the current cached block, if any, and
   /// calls `visit(value, key)` for each key with a value, until that returns false. `key()` gives
   /// the key. It stops before a later version and before `dead_max` deleted keys in a row, and then
@@ -77,6 +79,9 @@ class VersionWalk {
     const HybridTime at = times_.at;
     std::size_t last = records.at, dead = 0, passed = 0;
     for (std::size_t n = last + 1; n < records.end; ++n) {
+      constexpr std::size_t kRecordsAhead = 12;
+      if (n + kRecordsAhead < records.end)
+        __builtin_prefetch(block.value(n + kRecordsAhead).data());
       if (block.repeats_key(n)) continue;
       if (TimeOf(block.suffix(n)) > at) break;
       std::string_view value = block.value(n);

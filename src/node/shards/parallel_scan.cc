@@ -7,7 +7,6 @@
 #include <utility>
 #include <vector>
 
-#include "base/coding.h"
 #include "base/knob.h"
 #include "runtime/memory_budget.h"
 #include "runtime/scope.h"
@@ -21,28 +20,30 @@ namespace {
 
 constexpr Knob kSlicesMax("ranges.scan_slices", 32, 2);
 constexpr Knob kRunningSlicesMax("ranges.running_slices", 16);
-/// Fewer rows fill a page only if they are too wide to be worth copying, or very costly.
+/// Fewer rows fill a page only if they are wide, which leaves little to compute, or very costly.
 constexpr Knob kSliceRowsMin("ranges.slice_rows", 1000);
-constexpr std::size_t kSliceReadsMax = 4;
 /// For its rows, the evaluator and the answer.
-constexpr std::size_t kSliceMemoryBytes = 2U << 20;
+constexpr std::size_t kSliceMemoryBytes = ranges::PinnedRows::kHeldBytesMax + (1U << 20);
 constexpr std::size_t kJoinedBytesMax = 256U << 10;
+
+bool HasScannedItem(const txn::Reply& reply) {
+  return reply.items_size() == 1 && reply.items(0).key() == txn::kScanned;
+}
 
 /// What another core gets. It outlives a request that is cancelled.
 struct SliceJob {
   std::shared_ptr<const std::string> program;
-  std::vector<std::string> pages;     // of only values
+  ranges::PinnedRows page;
   std::optional<std::string> answer;  // nullopt: the rows did not fit in one
 
   void Run() {
     const auto scan =
         sql::RowScan::Open(*program, {.bytes_max = kJoinedBytesMax, .work_factor = 16});
     if (scan == nullptr) return;
-    for (std::string_view rows : pages) {
-      while (const auto row = GetLengthPrefixed(rows)) {
-        if (scan->full()) return;
-        scan->AddInPlace(*row);
-      }
+    for (const std::string_view row : page.rows) {
+      if (scan->full()) return;
+      __builtin_prefetch(row.data());
+      scan->AddInPlace(row);
     }
     answer = scan->Take();
   }
@@ -56,7 +57,6 @@ class ParallelScan {
         read_(std::move(read)),
         reply_(std::move(first)),
         next_(reply_.next()),
-        slice_rows_(txn::CountRows(reply_.items(0)).read),
         bytes_(reply_.items(0).value().size()),
         account_(shard_.world, runtime::MemoryConsumer::kSql),
         finished_(shard_.world.executor()) {
@@ -73,8 +73,8 @@ class ParallelScan {
       if (running_ < kRunningSlicesMax.value() && shard_.world.HasSpareCore() &&
           memory.TryGrowOptional(kSliceMemoryBytes)) {
         co_await StartSlice(std::move(memory));
-      } else if (std::optional<std::string> answer = co_await ReadPage(/*with_program=*/true)) {
-        Finish(slices_.emplace_back(next_), std::move(answer));
+      } else if (std::optional<txn::Reply> page = co_await ReadPage(nullptr)) {
+        Finish(slices_.emplace_back(next_), std::move(*page->mutable_items(0)->mutable_value()));
       }
     }
     while (running_ > 0) co_await finished_.Wait();
@@ -82,7 +82,7 @@ class ParallelScan {
   }
 
  private:
-  /// About as many rows as the first page had.
+  /// One of the further pages.
   struct Slice {
     std::string next;
     std::optional<std::string> answer{};
@@ -95,38 +95,30 @@ class ParallelScan {
            bytes_ + (running_ + 1) * slice_bytes <= kJoinedBytesMax;
   }
 
-  /// Returns the only item of the next page. Nullopt: it has none, and the scan stops before it.
-  runtime::Task<std::optional<std::string>> ReadPage(bool with_program) {
+  /// Reads the next page into `pinned`, or without that through the program, into one item.
+  /// Nullopt: the scan stops before it.
+  runtime::Task<std::optional<txn::Reply>> ReadPage(ranges::PinnedRows* pinned) {
     txn::Request request;
     txn::Read& read = *request.mutable_read();
     read = read_;
     read.mutable_span()->set_begin(next_);
-    if (with_program) read.set_program(*program_);
-    Result<txn::Reply> page = co_await shard_.read(std::move(request));
+    if (pinned == nullptr) read.set_program(*program_);
+    Result<txn::Reply> page = co_await shard_.read(std::move(request), pinned);
     if (page) reply_.set_skipped(reply_.skipped() + page->skipped());
-    if (!page || page->result() != txn::Reply::DONE || page->items_size() != 1 ||
-        page->items(0).key() != (with_program ? txn::kScanned : "")) {
+    if (!page || page->result() != txn::Reply::DONE ||
+        (pinned != nullptr ? !page->items().empty() : !HasScannedItem(*page))) {
       stopped_ = true;
       co_return std::nullopt;
     }
     next_ = page->next();
-    co_return std::move(*page->mutable_items(0)->mutable_value());
+    co_return std::move(*page);
   }
 
   runtime::Task<void> StartSlice(runtime::Reservation memory) {
     auto job = std::make_shared<SliceJob>(program_);
-    std::size_t rows = 0;
-    std::size_t bytes = 0;
-    while (!next_.empty() && job->pages.size() < kSliceReadsMax && bytes < kSliceMemoryBytes / 2 &&
-           rows <= slice_rows_ / 4 * 3) {
-      std::optional<std::string> page = co_await ReadPage(/*with_program=*/false);
-      if (!page) break;
-      for (std::string_view rest = *page; GetLengthPrefixed(rest);) ++rows;
-      bytes += page->size();
-      job->pages.push_back(std::move(*page));
-    }
-    if (job->pages.empty()) co_return;
-    shard_.world.metrics().counter(Metric::kSqlParallelRows).Add(rows);
+    const std::optional<txn::Reply> page = co_await ReadPage(&job->page);
+    if (!page) co_return;
+    shard_.world.metrics().counter(Metric::kSqlParallelRows).Add(job->page.rows.size());
     scope_.Spawn(ComputeSlice(&slices_.emplace_back(next_), std::move(job), std::move(memory)));
   }
 
@@ -164,8 +156,7 @@ class ParallelScan {
   const std::shared_ptr<const std::string> program_;
   txn::Read read_;  // without the program
   txn::Reply reply_;
-  std::string next_;  // behind the last page that was read; empty: the span has ended
-  const std::size_t slice_rows_;
+  std::string next_;   // behind the last page that was read; empty: the span has ended
   std::size_t bytes_;  // of the answers that are kept
   std::deque<Slice> slices_;
   std::size_t running_ = 0;
@@ -176,12 +167,12 @@ class ParallelScan {
 };
 
 bool IsWorthExtending(const txn::Read& read, const txn::Reply& first) {
-  if (first.result() != txn::Reply::DONE || first.next().empty() || first.items_size() != 1 ||
+  if (first.result() != txn::Reply::DONE || first.next().empty() || !HasScannedItem(first) ||
       read.reverse() || read.has_lock()) {
     return false;
   }
   const txn::Item& page = first.items(0);
-  return page.key() == txn::kScanned && page.value().size() <= kJoinedBytesMax / 2 &&
+  return page.value().size() <= kJoinedBytesMax / 2 &&
          txn::CountRows(page).read >= kSliceRowsMin.value() &&
          sql::RowScan::JoinsPages(read.program());
 }

@@ -4,6 +4,7 @@
 
 #include "base/status.h"
 #include "coterie/txn.pb.h"
+#include "model/ranges/pinned_rows.h"
 #include "node/shards/scan_pacer.h"
 #include "runtime/task.h"
 #include "runtime/world.h"
@@ -14,12 +15,12 @@ namespace coterie::node {
 struct ScannedShard {
   runtime::World& world;
   const ScanPacer& pacer;
-  /// Answers one Read, without waiting for another transaction.
-  std::function<runtime::Task<Result<txn::Reply>>(txn::Request)> read;
+  /// Answers one Read, without waiting for another transaction, under ranges::PinRowsIn.
+  std::function<runtime::Task<Result<txn::Reply>>(txn::Request, ranges::PinnedRows*)> read;
 };
 
 /// Extends `first`, the reply to a long scan with a program, by the pages that follow. The reactor
-/// reads them, and other cores run the program on copies of their rows. When those cores are busy,
+/// reads them, and other cores run the program on their rows. When those cores are busy,
 /// or memory is short, the reactor runs it itself.
 ///
 /// It stops at `until`, when the reply is full, when other transactions need the reactor, and

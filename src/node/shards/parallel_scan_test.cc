@@ -6,7 +6,6 @@
 #include <string>
 #include <utility>
 
-#include "base/coding.h"
 #include "coterie/pushdown.pb.h"
 #include "runtime/lane.h"
 #include "runtime/memory_budget.h"
@@ -50,7 +49,7 @@ class ParallelScans : public ::testing::Test {
     for (int key = begin; key < end; ++key) scan->Add(RowAt(key));
     return scan->Take();
   }
-  Result<txn::Reply> Read(const txn::Read& read) {
+  Result<txn::Reply> Read(const txn::Read& read, ranges::PinnedRows* pinned = nullptr) {
     const int begin = std::stoi(read.span().begin());
     const int end = std::min(begin + kPageRows, kTableRows);
     if (begin == fails_at_) return failure_;
@@ -58,11 +57,12 @@ class ParallelScans : public ::testing::Test {
     txn::Reply reply;
     reply.set_seen(9);
     if (end < kTableRows) reply.set_next(std::to_string(end));
-    txn::Item& item = *reply.add_items();
-    if (read.program().empty()) {
-      ++copied_pages_;
-      for (int key = begin; key < end; ++key) PutLengthPrefixed(*item.mutable_value(), RowAt(key));
+    if (pinned != nullptr) {
+      ++pinned_pages_;
+      for (int key = begin; key < end; ++key)
+        pinned->rows.emplace_back(pinned->copies.emplace_back(RowAt(key)));
     } else {
+      txn::Item& item = *reply.add_items();
       item.set_key(std::string(txn::kScanned));
       item.set_value(AnswerOf(begin, end));
     }
@@ -73,7 +73,9 @@ class ParallelScans : public ::testing::Test {
     txn::Read read;
     read.mutable_span()->set_begin("0");
     read.set_program(program_.SerializeAsString());
-    const auto ask = [this](const txn::Request& page) { return runtime::Ready(Read(page.read())); };
+    const auto ask = [this](const txn::Request& page, ranges::PinnedRows* pinned) {
+      return runtime::Ready(Read(page.read(), pinned));
+    };
     return ScanInParallel({world(), pacer_, ask}, read, *Read(read), Instant::max());
   }
   /// Checks that the reply is what one core makes of the rows before its `next`, and counts those.
@@ -92,12 +94,12 @@ class ParallelScans : public ::testing::Test {
   int wide_from_ = kTableRows;
   int fails_at_ = -1;
   Result<txn::Reply> failure_;
-  int copied_pages_ = 0;
+  int pinned_pages_ = 0;
 };
 
 TEST_F(ParallelScans, JoinThePagesOfAllCoresInOrder) {
   EXPECT_EQ(ScannedRows(), kTableRows);
-  EXPECT_EQ(copied_pages_, 16);
+  EXPECT_EQ(pinned_pages_, 16);
 }
 
 TEST_F(ParallelScans, EndBeforeAPageThatFails) {
@@ -114,10 +116,10 @@ TEST_F(ParallelScans, EndBeforeAnAnswerThatIsTooLarge) {
   EXPECT_EQ(ScannedRows(), 5000);
 }
 
-TEST_F(ParallelScans, CopyNoRowsWhenMemoryIsShort) {
+TEST_F(ParallelScans, PinNoRowsWhenMemoryIsShort) {
   world().memory().pool()->SetLimit(4U << 20);
   EXPECT_EQ(ScannedRows(), kTableRows);
-  EXPECT_EQ(copied_pages_, 0);
+  EXPECT_EQ(pinned_pages_, 0);
 }
 
 TEST_F(ParallelScans, ReadOnePageUnderALimit) {

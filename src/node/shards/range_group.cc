@@ -310,7 +310,7 @@ runtime::Task<Result<txn::Reply>> RangeGroup::LeadMany(txn::Request together, Te
 }
 
 runtime::Task<Result<txn::Reply>> RangeGroup::Answer(txn::Request request, Term term, Instant came,
-                                                     Instant deadline) {
+                                                     Instant deadline, ranges::PinnedRows* pinned) {
   NoteOldReader(request);
   if (!request.read().list().empty()) load_.NoteList(request.read().list(), came);
   std::uint64_t hurried = 0;  // the transaction that was told last that it is waited for
@@ -325,6 +325,7 @@ runtime::Task<Result<txn::Reply>> RangeGroup::Answer(txn::Request request, Term 
   if (!scans && client != 0) among_.scans->OnRequest(client);
   const auto decide = [&]() -> Result<Decision> {
     if (!Leads(term)) return Fail(ErrorCode::kNotLeader);
+    const ranges::PinRowsIn pins(pinned);
     return gate_.Decide(request, Tick());
   };
   for (storage::ReadAttempts attempts;;) {
@@ -386,8 +387,10 @@ runtime::Task<Result<txn::Reply>> RangeGroup::AnswerScan(txn::Request request, T
                                                          Instant came, Instant deadline) {
   constexpr Duration kJoinPagesFor = 50ms;
   COT_CO_ASSIGN(txn::Reply first, co_await Answer(request, term, came, deadline));
-  ScannedShard shard{.world = world_, .pacer = *among_.scans, .read = [=, this](txn::Request page) {
-                       return Answer(std::move(page), term, came, /*deadline=*/came);
+  ScannedShard shard{.world = world_,
+                     .pacer = *among_.scans,
+                     .read = [=, this](txn::Request page, ranges::PinnedRows* pinned) {
+                       return Answer(std::move(page), term, came, /*deadline=*/came, pinned);
                      }};
   co_return co_await ScanInParallel(std::move(shard), std::move(*request.mutable_read()),
                                     std::move(first),

@@ -24,7 +24,8 @@ class Wanted;
 }
 namespace coterie::ranges {
 class Changes;
-}
+struct PinnedRows;
+}  // namespace coterie::ranges
 
 namespace coterie::node {
 
@@ -111,8 +112,9 @@ class RangeGroup final : public RangeReplica, public ModelGroup {
   /// Of the same: whether others get the reactor before it is answered.
   static bool YieldsBefore(const txn::Request& one, const txn::Reply& all);
   /// The part of Lead that follows once it is known to lead still. `came`: the request.
+  /// `pinned`: see ranges::PinRowsIn.
   runtime::Task<Result<txn::Reply>> Answer(txn::Request request, Term term, Instant came,
-                                           Instant deadline);
+                                           Instant deadline, ranges::PinnedRows* pinned = nullptr);
   /// The same for a long scan, whose reply may join several pages (parallel_scan.h).
   runtime::Task<Result<txn::Reply>> AnswerScan(txn::Request request, Term term, Instant came,
                                                Instant deadline);
