@@ -46,6 +46,7 @@ std::shared_ptr<Session> Transactions::NewSession(std::string keyspace, std::uin
   if (AllKnowLocks()) options.coordinator = host_.self.value;
   const std::uint32_t version = host_.control.map()->active_version;
   options.key_lists = HasFeature(version, Feature::kKeyLists);
+  options.sizes.list_entries = 3;  // two are usually a row and the catalog's version
   options.sql_locks = HasFeature(version, Feature::kSqlLocks);
   options.announces_commit = HasFeature(version, Feature::kBatchedResolution);
   options.span_commits = HasFeature(version, Feature::kSpanCommits);

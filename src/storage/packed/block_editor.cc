@@ -47,8 +47,16 @@ std::size_t PackedBlock::LowerBound(std::string_view key) const {
   if (order != 0) return order < 0 ? 0 : size();
   key.remove_prefix(prefix_.size());
   const std::uint16_t head = HeadOfSuffix(key);
-  const auto found = std::ranges::partition_point(slots_, [&](Slot slot) {
-    if (slot.head != head) return slot.head < head;
+  // Scattered lookups would otherwise wait for memory at each step of both searches in turn.
+  constexpr std::size_t kPrefetchedMax = 16;
+  for (std::size_t i = 0; i < size(); i += (size() / kPrefetchedMax) + 1)
+    __builtin_prefetch(&slots_[i]);
+  const auto same_head = std::ranges::equal_range(
+      slots_, head, {}, [](Slot slot) { return static_cast<std::uint16_t>(slot.head); });
+  if (same_head.size() <= kPrefetchedMax) {
+    for (const Slot slot : same_head) __builtin_prefetch(heap_.data() + slot.offset);
+  }
+  const auto found = std::ranges::partition_point(same_head, [&](Slot slot) {
     return std::string_view(heap_.data() + slot.offset, slot.suffix_bytes) < key;
   });
   return static_cast<std::size_t>(found - slots_.begin());
