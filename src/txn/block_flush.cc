@@ -79,7 +79,7 @@ bool Transaction::FitsInBlock(const Writes::Map::value_type& write) const {
       key.size() > kFlushBlockKeyBytesMax || value.size() > kFlushBlockEntryBytesMax) {
     return false;
   }
-  const auto locked = locked_.find(key);
+  const auto locked = locked_.empty() ? locked_.end() : locked_.find(key);
   if (locked == locked_.end()) return true;
   // An entry has one condition for both its mutation and its lock.
   const Found& found = locked->second;
@@ -113,18 +113,24 @@ Transaction::WriteIterator Transaction::FillBlock(WriteIterator first, std::stri
                             .since = condition.since,
                             .departures = value.departures,
                             .value = value.bytes};
-    if (const auto locked = locked_.find(key); locked != locked_.end()) {
+    if (const auto locked = locked_.empty() ? locked_.end() : locked_.find(key);
+        locked != locked_.end()) {
       mutation.grant = locked->second.grant;
       blocks_.has_locks = true;
     }
     packed.clear();
     AppendPackedMutation(mutation, packed);
     block.Add(key, packed);
+    // This flush sends the key even if the block turns out too small.
+    oldest_flushed_ =
+        std::min(oldest_flushed_, (value.older.empty() ? value : value.older.front()).number);
+    newest_flushed_ = std::max(newest_flushed_, mutation.number);
   }
   if (keys < options_.sizes.block_keys && block.expanded_bytes() < kFlushBlockBytesMin) {
     blocks_.unpacked_keys = keys;
     return first;
   }
+  flushed_keys_ += keys;
   write.set_block(block.Take());
   write.mutable_block_span()->set_begin(first->first);
   write.mutable_block_span()->set_end(std::prev(at)->first + '\0');

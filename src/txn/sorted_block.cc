@@ -16,7 +16,8 @@ struct BlockEntry {
 };
 
 /// Takes an entry off `block`, unless that is empty or malformed.
-bool TakeBlockEntry(std::string_view& block, std::size_t last_key_bytes, BlockEntry& entry) {
+[[gnu::always_inline]] inline bool TakeBlockEntry(std::string_view& block,
+                                                  std::size_t last_key_bytes, BlockEntry& entry) {
   std::string_view in = block;
   std::uint64_t key_bytes = 0;
   std::uint64_t value_bytes = 0;

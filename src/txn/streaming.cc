@@ -101,19 +101,17 @@ Transaction::WriteIterator Transaction::FillPiece(WriteIterator first, std::stri
     Mutation& mutation = *write.mutable_mutations()->rbegin();
     if (numbered_) SetVersions(value, write, mutation);
     bytes += mutation.older().empty() ? key.size() + value.size() : mutation.ByteSizeLong();
+    oldest_flushed_ =
+        std::min(oldest_flushed_, (value.older.empty() ? value : value.older.front()).number);
+    newest_flushed_ = std::max(newest_flushed_, mutation.number());
   }
+  flushed_keys_ += keys;
   blocks_.unpacked_keys -= std::min(blocks_.unpacked_keys, keys);
   return first;
 }
 
 Transaction::WriteIterator Transaction::DropFlushed(WriteIterator first, WriteIterator last) {
-  for (auto at = first; at != last; ++at, ++flushed_keys_) {
-    const Writes::Value& value = at->second;
-    oldest_flushed_ =
-        std::min(oldest_flushed_, (value.older.empty() ? value : value.older.front()).number);
-    if (numbered_) newest_flushed_ = std::max(newest_flushed_, value.number);
-    if (!locked_.empty()) locked_.erase(at->first);
-  }
+  for (auto at = first; at != last && !locked_.empty(); ++at) locked_.erase(at->first);
   Span& span = flushed_.emplace_back();
   span.set_begin(first->first);
   span.set_end(std::prev(last)->first + '\0');

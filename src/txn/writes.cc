@@ -47,7 +47,9 @@ Status Writes::Set(std::string key, Value value) {
   if (key.size() > kPairBytesMax) {
     return Fail(ErrorCode::kTooLarge, fmt::format("a key has at most {} bytes", kPairBytesMax));
   }
-  auto found = all_.lower_bound(key);
+  // A step forward from the last key would climb the whole tree.
+  const bool appends = all_.empty() || std::prev(all_.end())->first < key;
+  auto found = appends ? all_.end() : all_.lower_bound(key);
   const bool is_new = found == all_.end() || found->first != key;
   if (is_new && all_.size() >= kMutationsMax) {
     return Fail(ErrorCode::kTooManyOperations,
@@ -152,8 +154,13 @@ void Writes::BeginDrop(const Span& span) {
 }
 
 Writes::Map::const_iterator Writes::Drop(Map::const_iterator first, Map::const_iterator last) {
-  for (auto at = first; at != last; ++at) bytes_ -= BytesOfEntry(*at);
-  return all_.erase(first, last);
+  if (first == all_.begin() && last == all_.end()) {
+    bytes_ = 0;
+    all_.clear();
+    return all_.end();
+  }
+  for (; first != last; first = all_.erase(first)) bytes_ -= BytesOfEntry(*first);
+  return first;
 }
 
 void Writes::DropFirst(std::size_t keys) {

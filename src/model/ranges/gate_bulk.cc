@@ -2,6 +2,7 @@
 // is read (txn/README.md, "Deleting spans" and "Locking a page").
 
 #include <algorithm>
+#include <iterator>
 #include <utility>
 
 #include "model/ranges/gate.h"
@@ -93,7 +94,9 @@ Status Gate::LockPage(const txn::Read& read, HybridTime now, txn::Reply& reply) 
   if (store_.newest().value <= reply.at() && first_intent.empty() &&
       store_.span_intents().empty() && !IsUnsettled(span, UINT64_MAX) &&
       !locks_.HasOthersIn(span, lock.owner().id()) && std::ranges::none_of(keys, is_in_span_lock)) {
-    locks_.pages().Take(lock, {keys.begin(), keys.end()});
+    auto& owned = *all.mutable_lock()->mutable_keys();
+    locks_.pages().Take(
+        lock, {std::make_move_iterator(owned.begin()), std::make_move_iterator(owned.end())});
     return Ok();
   }
   // The writes that follow find the versions in the cache.

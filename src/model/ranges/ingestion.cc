@@ -90,7 +90,15 @@ storage::SortedRecords MutationRecords(SharedBlock block, const txn::BlockSummar
     std::string record = prefix;
     std::string value;
     std::size_t head_bytes = 0;
+    std::string_view encoded;  // the entry that `value` stands for
     for (txn::BlockReader reader(*block); reader.Next();) {
+      if (const std::size_t size = prefix.size() + reader.key().size(); record.size() != size)
+        record.resize(size);
+      std::ranges::copy(reader.key(), record.data() + prefix.size());
+      if (!encoded.empty() && reader.value() == encoded) {
+        visit(record, value);
+        continue;
+      }
       const auto mutation = txn::ParsePackedMutation(reader.value());
       if (!mutation) continue;
       if (head_bytes == 0 || mutation->removed != intent.removed() ||
@@ -108,7 +116,8 @@ storage::SortedRecords MutationRecords(SharedBlock block, const txn::BlockSummar
         value.push_back(kIntentValueTag);
         PutLengthPrefixed(value, mutation->value);
       }
-      visit(record.erase(prefix.size()).append(reader.key()), value);
+      encoded = reader.value();
+      visit(record, value);
     }
   };
   return {.for_each = std::move(for_each),

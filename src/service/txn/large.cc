@@ -33,12 +33,15 @@ bool Session::IsFull(std::size_t bytes_max) const {
   if (writes.all().size() >= kFirstFlushKeys || writes.bytes() >= kFirstFlushBytes) return true;
   if (FlushLosesSavepoint()) return false;
   if (writes.bytes() >= bytes_max) return true;
-  if (writes.bytes() >= kShortFlushBytes.value() && memory_.IsShort()) return true;
-  if (writes.all().size() < kFlushKeys.value() && writes.bytes() < kFlushBytes.value())
-    return false;
+  const bool has_many =
+      writes.all().size() >= kFlushKeys.value() || writes.bytes() >= kFlushBytes.value();
+  if ((writes.bytes() >= kShortFlushBytes.value() || (has_many && core_.streams())) &&
+      memory_.IsShort())
+    return true;
+  if (!has_many) return false;
   if (!core_.streams()) return core_.locked_keys() >= kFirstFlushLocks;
   return !core_.flushes_blocks() || writes.bytes() >= kBlockFlushBytes.value() ||
-         core_.unflushed_pages() >= kBlockFlushPages || memory_.IsShort();
+         core_.unflushed_pages() >= kBlockFlushPages;
 }
 
 runtime::Task<Status> Session::Flush(txn::Span span) {

@@ -433,7 +433,7 @@ void Session::Dispatch() {
 }
 
 void Session::MarkIfReclaiming(txn::Request& request) const {
-  if (reclaiming_.empty() || !request.has_write()) return;
+  if (reclaiming_.empty() || request.write().mutations().empty()) return;
   if (!HasFeature(owner_.host_.control.map()->active_version, Feature::kReclaimingWrites)) return;
   const auto allowed = [this](const txn::Mutation& mutation) {
     return mutation.removed() || std::ranges::any_of(reclaiming_, [&](const std::string& prefix) {
