@@ -6,6 +6,8 @@
 #include <cstdint>
 #include <functional>
 
+#include "storage/uncached_scan.h"
+
 namespace coterie::storage {
 
 /// An LRU cache that counts the bytes that are used. RocksDB's own statistics would count much
@@ -28,7 +30,10 @@ class BlockCache::Counting final : public rocksdb::Cache {
   }
   Handle* Lookup(const rocksdb::Slice& key, rocksdb::Statistics* statistics) override {
     Handle* const found = lru_->Lookup(key, statistics);
-    if (found != nullptr) touched_.fetch_add(lru_->GetUsage(found), std::memory_order_relaxed);
+    // Filling another cache must not make this one look busy, or it would keep the other's memory.
+    if (found != nullptr && !UncachedScan::Active()) {
+      touched_.fetch_add(lru_->GetUsage(found), std::memory_order_relaxed);
+    }
     return found;
   }
 

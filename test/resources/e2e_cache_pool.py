@@ -20,8 +20,8 @@ KEYS = POOL // VALUE_BYTES
 ROWS = POOL // 1500
 
 
-def part_of_pool(node, cache):
-    return node.metric(f'coterie_cache_bytes{{cache="{cache}"') / POOL
+def part_of_pool(node, caches):
+    return sum(node.metric(f'coterie_cache_bytes{{cache="{cache}"') for cache in caches.split("+")) / POOL
 
 
 def describe(node):
@@ -66,7 +66,9 @@ def the_pool_follows_the_workload():
         for first in range(0, ROWS, 4000):
             ids = (first + 1, min(first + 4000, ROWS))
             sql.once(node, "INSERT INTO wide SELECT n, repeat('x', 1500) FROM generate_series(%s, %s) n", ids)
-        takes_the_pool(node, "packed", scan_table, 0.65)
+        takes_the_pool(node, "packed", scan_table, 0.45)
+        # The newest rows are in memtables, which count as blocks.
+        takes_the_pool(node, "packed+blocks", scan_table, 0.65)
         # The keys do not all fit, so their blocks keep a third.
         takes_the_pool(node, "redis_records", read_keys, 0.4)
 

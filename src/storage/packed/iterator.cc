@@ -14,6 +14,8 @@ namespace {
 constexpr Knob kScanSteps("storage.packed_scan_steps", 32);
 constexpr Knob kScanStepsIfFull("storage.packed_scan_steps_if_full", 128);
 constexpr Knob kScanStepsAfterBlock("storage.packed_scan_steps_after_block", 8);
+/// A wide row counts as several steps, since it would take as much more of the block cache.
+constexpr std::size_t kValueBytesOfStep = 256;
 constexpr std::size_t kLoadBackoffDoublingsMax = 5;
 
 }  // namespace
@@ -169,6 +171,7 @@ bool PackedIterator::SeekInGap(std::string_view position, ReadDirection directio
 void PackedIterator::StepInGap(ReadDirection direction) {
   COT_ASSERT(in_gap_ != nullptr);
   const bool forward = direction == ReadDirection::kForward;
+  steps_ += std::min(in_gap_->value().size() / kValueBytesOfStep, kScanStepsAfterBlock.value());
   if (steps_ >= load_after_ && detached_ == nullptr) {
     position_ = in_gap_->key();
     if (forward) position_.push_back('\0');

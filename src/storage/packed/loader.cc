@@ -39,7 +39,6 @@ void BlockLoader::Open(KeyInterval keys, ReadDirection direction) {
   lower_ = keys.lower;
   upper_ = keys.upper;
   direction_ = direction;
-  const UncachedScan uncached;
   const SkipLimit limit(kLoadSkipsInARowMax);
   at_ = stored_.Iterate(lower_, upper_);
   direction == ReadDirection::kForward ? at_->SeekToFirst() : at_->SeekToLast();
@@ -48,6 +47,7 @@ void BlockLoader::Open(KeyInterval keys, ReadDirection direction) {
 BlockLoader::Loaded BlockLoader::ReadBlock(KeyInterval keys, ReadDirection direction,
                                            std::size_t records_max) {
   const bool forward = direction == ReadDirection::kForward;
+  const UncachedScan uncached;
   SkipCount skipped;
   Open(keys, direction);
   Loaded loaded;
