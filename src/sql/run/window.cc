@@ -133,8 +133,7 @@ class WindowCursor final : public Cursor {
       for (WindowState& one : states_) {
         COT_CO_ASSIGN(Extent extent, co_await ExtentOf(&one, at_));
         while (!complete_ && NeedsLaterRows(one, extent)) {
-          COT_CO_TRY(
-              co_await ReadOn(one.reach == WindowReach::kPartition ? kBatchRows.value() : want));
+          COT_CO_TRY(co_await ReadOn(want));
           COT_CO_ASSIGN(extent, co_await ExtentOf(&one, at_));
         }
         const bool excludes = one.call->frame.exclusion != WindowFrame::Exclusion::kNone;

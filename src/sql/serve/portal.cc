@@ -165,9 +165,12 @@ void StatementPortal::ExpectPartialFetch() {
   // Drivers and loops often fetch all rows after all, which then costs at most three times as much.
   constexpr double kUndeclaredShare = 1.0 / 3;
   const SessionState& state = session_.state();
-  // Without a fixed snapshot, only a sort gives a slow client the rows of one moment.
-  if (!statement_->selects || statement_->writes ||
-      !state.database.host.has_feature(Feature::kFixedSnapshots)) {
+  if (!statement_->selects || statement_->writes) return;
+  // Without a fixed snapshot, only a sort gives a slow client the rows of one moment. A
+  // serializable transaction that may write has none.
+  if (!state.database.host.has_feature(Feature::kFixedSnapshots) ||
+      (IsolationOf(state.settings.Get("transaction_isolation")) == txn::Isolation::kSerializable &&
+       !state.settings.IsOn("transaction_read_only"))) {
     return;
   }
   share_ = kUndeclaredShare;

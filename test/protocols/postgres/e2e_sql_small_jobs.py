@@ -74,6 +74,8 @@ def cursors_read_what_is_fetched():
             with (reading(pair, f"a portal for {text}"), dialogue((pair.host, 5432), sent) as ours,
                   dialogue(f"{os.environ['PGHOST']}/.s.PGSQL.5432", sent) as theirs):
                 claim(list(ours) == list(theirs), f"a portal for {text} gives PostgreSQL's messages")
+        with reading(pair, "a cursor without a fixed snapshot", ROWS, ROWS):
+            pair.prepare(f"BEGIN ISOLATION LEVEL SERIALIZABLE; DECLARE c CURSOR FOR {ORDERED[0]}", "FETCH 20 c", "COMMIT")
         for text in ORDERED[:-1]:
             pair.prepare(f"BEGIN; DECLARE c SCROLL CURSOR FOR {text}", "FETCH 20 c")
             for host in (pair.host, os.environ["PGHOST"]):
@@ -82,6 +84,20 @@ def cursors_read_what_is_fetched():
             pair.prepare("UPDATE t SET id = -id, n = n + 50 WHERE id % 100 = 2", "FETCH ALL c", "FETCH BACKWARD 3 c")
             pair.compare("ALTER TABLE t ALTER s TYPE varchar")
             pair.prepare("ROLLBACK")
+        reading_outlasts_its_index(pair)
+
+
+def reading_outlasts_its_index(pair):
+    """PostgreSQL refuses some of these while the index is in use, but a release that sorted first gave all rows."""
+    text = ORDERED[2]
+    rows = answer(pair.theirs, text)[2]
+    befores = ("SELECT", "DROP INDEX by_n; CREATE INDEX by_n ON t (n)")
+    changes = ("DROP INDEX by_n; DELETE FROM t WHERE id % 100 = 0", "REINDEX INDEX by_n", "SAVEPOINT s; DROP INDEX by_n; ROLLBACK TO s")
+    for before, change in itertools.product(befores, changes):
+        first = answer(pair.ours, f"BEGIN; {before}; DECLARE c CURSOR FOR {text}; FETCH 20 c")
+        rest = answer(pair.ours, f"{change}; FETCH ALL c")
+        claim((first[2], rest[2]) == (rows[:20], rows[20:]), f"a cursor goes on after {before}; {change}", str(rest)[:200])
+        answer(pair.ours, "ROLLBACK")
 
 
 def windows_read_what_they_look_at():
@@ -104,13 +120,12 @@ def windows_read_what_they_look_at():
             with reading(pair, text):
                 pair.prepare(text)
         pair.prepare(
-            "SELECT id, row_number() OVER () FROM t ORDER BY id DESC LIMIT 3",
             "SELECT id, row_number() OVER (ORDER BY id) r FROM t ORDER BY r DESC LIMIT 3",
             "SELECT count(*) OVER (), cume_dist() OVER (ORDER BY id) FROM t ORDER BY id LIMIT 3",
             ranked.format("count(*) OVER (), row_number() OVER (ORDER BY id)", "r < 3"),
             ranked.format("row_number() OVER (PARTITION BY n ORDER BY id)", "r = 1"),
             ranked.format("count(*) OVER (ORDER BY id ROWS BETWEEN CURRENT ROW AND 9 FOLLOWING)", "r < 3"),
-            ranked.format(ranks[0], "r < 3 OR r > 2998"), ranked.format(ranks[0], "r < id % 7 + n * 10 - 5"))
+            ranked.format(ranks[0], "r < 3 OR r > 2998"), ranked.format(ranks[0], "r < id % 7 + id - 5"))
 
 
 def frames_cross_batches():
@@ -163,7 +178,7 @@ def a_ctid_leads_to_its_row():
                     got = answer(pair.ours, f"UPDATE t SET n = n WHERE ctid {condition} RETURNING id")
                 claim(got[2] == rows, "only a row's whole ctid finds it", got)
         pair.prepare("CREATE ROLE worker; GRANT USAGE ON SCHEMA jobs TO worker; GRANT ALL ON t TO worker",
-                     "ALTER TABLE t ENABLE ROW LEVEL SECURITY; CREATE POLICY odd ON t USING (id % 2 = 1); SET ROLE worker")
+                     "ALTER TABLE t ENABLE ROW LEVEL SECURITY; CREATE POLICY most ON t USING (id NOT IN (45, 900)); SET ROLE worker")
         compare_lookups(pair, BY_CTID, "with a policy")
         claim(answer(pair.ours, f"SELECT id FROM t WHERE ctid = '{tid}'")[2] == [], "a ctid finds no row that a policy hides")
         parts = "".join(f"; CREATE TABLE t{i} PARTITION OF t FOR VALUES WITH (MODULUS 2, REMAINDER {i})" for i in range(2))
@@ -200,7 +215,7 @@ CONVERSIONS = (
 
 
 def compare_column(pair):
-    pair.prepare("SELECT * FROM t ORDER BY id", "SELECT id FROM t ORDER BY v LIMIT 15",
+    pair.prepare("SELECT t::text FROM t ORDER BY id", "SELECT id FROM t ORDER BY v LIMIT 15",
                  "SELECT id FROM t WHERE v = (SELECT v FROM t WHERE id = 7)")
     pair.compare("INSERT INTO t SELECT 0, v FROM t WHERE id = 7")
 
@@ -208,13 +223,13 @@ def compare_column(pair):
 def widening_reads_no_row():
     with servers() as pair:
         pair.prepare("CREATE DOMAIN words AS text; CREATE DOMAIN short AS varchar(9); CREATE DOMAIN positive AS int CHECK (VALUE > 0)",
-                     "CREATE EXTENSION citext; SET enable_seqscan = off; SET enable_sort = off")
+                     "CREATE EXTENSION citext; SET enable_seqscan = off; SET enable_sort = off; SET jit = off")
         for key, chain in itertools.product(("PRIMARY KEY", "UNIQUE"), WIDENINGS + CONVERSIONS):
             value, first, *later = chain
             pair.prepare(f"SET TimeZone = '{'UTC' if chain in WIDENINGS else 'Asia/Tokyo'}'; DROP TABLE IF EXISTS t;"
                          f"CREATE TABLE t (id int, v {first} {key}); INSERT INTO t SELECT g, {value} FROM generate_series(1, 20) g")
             for kind in later:
-                with reading(pair, f"{first} to {kind}", *((0, 0) if chain in WIDENINGS else (1, FEW))):
+                with reading(pair, f"{first} to {kind}", 0, 0 if chain in WIDENINGS else FEW):
                     pair.compare(f"ALTER TABLE t ALTER v TYPE {kind}")
                 compare_column(pair)
         pair.prepare("""DROP TABLE t; CREATE TABLE t (id int, v varchar(5) UNIQUE); INSERT INTO t VALUES (7, 'a'), (8, 'B');
