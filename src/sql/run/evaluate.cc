@@ -114,24 +114,44 @@ bool IsIntegerArithmetic(const Expr& e) {
   return !x.stopped() && UnboxInteger(value, out);
 }
 
-bool ComputeInteger(const Expr& e, const Frame& frame, Execution& x, std::int64_t* out) {
-  if (!IsIntegerArithmetic(e) || !HasStack()) return LookAtInteger(e, frame, x, out);
-  const Arithmetic operation =
-      e.kind == Kind::kCast ? Arithmetic::kNone : IntegerOperationOf(e.call.function->oid);
+[[gnu::always_inline]] inline bool FinishArithmetic(const Expr& e, Arithmetic operation,
+                                                    std::int64_t a, std::int64_t b, Execution& x,
+                                                    std::int64_t* out) {
+  const std::optional<std::int64_t> result = CombineIntegers(operation, a, b);
+  if (!result || !FitsPlainInteger(e.type, *result)) return ApplyToIntegers(e, a, b, x, out);
+  *out = *result;
+  return true;
+}
+
+/// `operation` is kNone for a cast.
+[[gnu::noinline]] bool ComputeNestedInteger(const Expr& e, Arithmetic operation, const Frame& frame,
+                                            Execution& x, std::int64_t* out) {
+  if (!HasStack()) return LookAtInteger(e, frame, x, out);
   x.Spend(Execution::kStepWork);
-  std::int64_t a = 0, b = 0;
-  if (!EvaluateInteger(*e.arguments[0], frame, x, &a)) {
+  if (!EvaluateInteger(*e.arguments[0], frame, x, out)) {
     NullAfterEffects(e, 0, frame, x);
     return false;
   }
-  *out = a;
-  if (operation != Arithmetic::kNone) {
-    if (!EvaluateInteger(*e.arguments[1], frame, x, &b)) return false;
-    const std::optional<std::int64_t> result = CombineIntegers(operation, a, b);
-    if (!result) return ApplyToIntegers(e, a, b, x, out);
-    *out = *result;
-  }
-  return FitsPlainInteger(e.type, *out) || ApplyToIntegers(e, a, b, x, out);
+  const std::int64_t a = *out;
+  if (operation == Arithmetic::kNone)
+    return FitsPlainInteger(e.type, a) || ApplyToIntegers(e, a, 0, x, out);
+  return EvaluateInteger(*e.arguments[1], frame, x, out) &&
+         FinishArithmetic(e, operation, a, *out, x, out);
+}
+
+// Most operands are leaves. All else is left to tail calls, so that those need no stack frame.
+[[gnu::flatten]] bool ComputeInteger(const Expr& e, const Frame& frame, Execution& x,
+                                     std::int64_t* out) {
+  if (e.kind == Kind::kCast && IsIntegerArithmetic(e))
+    return ComputeNestedInteger(e, Arithmetic::kNone, frame, x, out);
+  const Arithmetic operation =
+      e.kind == Kind::kCall ? IntegerOperationOf(e.call.function->oid) : Arithmetic::kNone;
+  if (operation == Arithmetic::kNone) return LookAtInteger(e, frame, x, out);
+  const Datum* const b = FindLeaf(*e.arguments[1], frame, x);
+  const Datum* const a = b == nullptr ? nullptr : FindLeaf(*e.arguments[0], frame, x);
+  if (a == nullptr || !a->is_integer() || !b->is_integer())
+    return ComputeNestedInteger(e, operation, frame, x, out);
+  return FinishArithmetic(e, operation, a->integer(), b->integer(), x, out);
 }
 
 /// A sum, difference or product of numerics. Short ones are neither copied nor checked for cost.
@@ -190,24 +210,30 @@ Datum EvaluateSessionCall(const Expr& e, const Frame& frame, Execution& x) {
   return answer != nullptr ? *answer : EvaluateCall(e, frame, x);
 }
 
-Datum EvaluateComparison(const Expr& e, const Frame& frame, Execution& x) {
+[[gnu::always_inline]] inline Verdict CompareOperands(const Expr& e, const Datum& left,
+                                                      const Datum& right, Execution& x) {
+  if (left.is_null() || right.is_null()) return Verdict::kNull;
+  if (left.is_integer() && e.compared != type_oid::kChar) {
+    const std::int64_t a = left.integer(), b = right.integer();
+    return ToVerdict(Holds(e.comparison, a < b ? -1 : static_cast<int>(a > b)));
+  }
+  if (e.compared != type_oid::kText)
+    return ToVerdict(Holds(e.comparison, Compare(e.compared, left, right)));
+  const std::string_view text = left.text();
+  x.Spend(text.size());
+  return ToVerdict(Holds(e.comparison, text.compare(right.text())));
+}
+
+Verdict EvaluateComparison(const Expr& e, const Frame& frame, Execution& x) {
   Datum left_scratch, right_scratch;
   const Datum& left = Look(*e.arguments[0], frame, x, left_scratch);
-  if (x.stopped()) return {};
+  if (x.stopped()) return Verdict::kNull;
   const Datum& right = Look(*e.arguments[1], frame, x, right_scratch);
-  if (x.stopped()) return {};
-  if (e.kind == Kind::kCompare) {
-    if (left.is_null() || right.is_null()) return {};
-    if (left.is_integer() && e.compared != type_oid::kChar) {
-      const std::int64_t a = left.integer(), b = right.integer();
-      return Datum(Holds(e.comparison, a < b ? -1 : static_cast<int>(a > b)));
-    }
-    if (left.is_text()) x.Spend(left.text().size());
-    return Datum(Holds(e.comparison, Compare(e.compared, left, right)));
-  }
+  if (x.stopped()) return Verdict::kNull;
+  if (e.kind == Kind::kCompare) return CompareOperands(e, left, right, x);
   const bool distinct = left.is_null() || right.is_null() ? left.is_null() != right.is_null()
                                                           : Compare(e.compared, left, right) != 0;
-  return Datum(distinct == (e.kind == Kind::kIsDistinct));
+  return ToVerdict(distinct == (e.kind == Kind::kIsDistinct));
 }
 
 /// AND and OR [PG15 §9.1]: `decides` is the value that settles it.
@@ -226,24 +252,38 @@ bool IsUnboxedCondition(const Expr& e) {
   return e.kind == Kind::kAnd || e.kind == Kind::kOr || e.kind == Kind::kNot;
 }
 
-/// kNull also if the evaluation has stopped.
-Verdict EvaluateCondition(const Expr& e, const Frame& frame, Execution& x) {
-  if (!IsUnboxedCondition(e) || (!HasStack() && !e.arguments.empty())) {
-    if (const Datum* const leaf = FindLeaf(e, frame, x)) return ToVerdict(*leaf);
-    const Datum value = Evaluate(e, frame, x);
-    return x.stopped() ? Verdict::kNull : ToVerdict(value);
-  }
-  x.Spend(Execution::kStepWork);
-  if (e.kind == Kind::kNot) {
-    const Verdict inner = EvaluateCondition(*e.arguments[0], frame, x);
-    return inner == Verdict::kNull ? inner : ToVerdict(inner == Verdict::kFalse);
-  }
-  if (e.kind != Kind::kCompare) return EvaluateLogic(e, frame, x, e.kind == Kind::kOr);
+[[gnu::noinline]] Verdict LookAtCondition(const Expr& e, const Frame& frame, Execution& x) {
+  Datum scratch;
+  const Datum& value = Look(e, frame, x, scratch);
+  return x.stopped() ? Verdict::kNull : ToVerdict(value);
+}
+
+[[gnu::always_inline]] inline Verdict CompareIntegerOperands(const Expr& e, const Frame& frame,
+                                                             Execution& x) {
   std::int64_t a = 0, b = 0;
   const bool has_left = EvaluateInteger(*e.arguments[0], frame, x, &a);
   if (!has_left && x.stopped()) return Verdict::kNull;
   if (!EvaluateInteger(*e.arguments[1], frame, x, &b) || !has_left) return Verdict::kNull;
   return ToVerdict(Holds(e.comparison, a < b ? -1 : static_cast<int>(a > b)));
+}
+
+/// kNull also if the evaluation has stopped.
+Verdict EvaluateCondition(const Expr& e, const Frame& frame, Execution& x) {
+  x.Spend(Execution::kStepWork);
+  if (e.kind == Kind::kCompare) {
+    if (IsPlainInteger(e.compared)) return CompareIntegerOperands(e, frame, x);
+    const Datum* const right = FindLeaf(*e.arguments[1], frame, x);
+    const Datum* const left = FindLeaf(*e.arguments[0], frame, x);
+    if (left != nullptr && right != nullptr) return CompareOperands(e, *left, *right, x);
+  } else if ((e.kind == Kind::kIsNull || e.kind == Kind::kIsNotNull) && !e.joined) {
+    if (const Datum* const leaf = FindLeaf(*e.arguments[0], frame, x))
+      return ToVerdict(leaf->is_null() == (e.kind == Kind::kIsNull));
+  } else if (IsUnboxedCondition(e) && (HasStack() || e.arguments.empty())) {
+    if (e.kind != Kind::kNot) return EvaluateLogic(e, frame, x, e.kind == Kind::kOr);
+    const Verdict inner = EvaluateCondition(*e.arguments[0], frame, x);
+    return inner == Verdict::kNull ? inner : ToVerdict(inner == Verdict::kFalse);
+  }
+  return LookAtCondition(e, frame, x);
 }
 
 Datum EvaluateTest(const Expr& e, const Frame& frame, Execution& x) {
@@ -533,8 +573,8 @@ Datum EvaluateByKind(const Expr& e, const Frame& frame, Execution& x) {
     case Kind::kAnd:
     case Kind::kOr:
     case Kind::kNot: {
-      if (!IsUnboxedCondition(e)) return EvaluateComparison(e, frame, x);
-      const Verdict verdict = EvaluateCondition(e, frame, x);
+      const Verdict verdict =
+          IsUnboxedCondition(e) ? EvaluateCondition(e, frame, x) : EvaluateComparison(e, frame, x);
       return verdict == Verdict::kNull ? Datum() : Datum(verdict == Verdict::kTrue);
     }
     case Kind::kIsNull:
@@ -572,6 +612,14 @@ Datum EvaluateByKind(const Expr& e, const Frame& frame, Execution& x) {
   std::unreachable();
 }
 
+/// False: the evaluation has stopped.
+[[gnu::noinline]] bool CopyValueOf(const Expr& e, const Frame& frame, Execution& x, Datum* out) {
+  Datum scratch;
+  const Datum& value = Look(e, frame, x, scratch);
+  if (!x.stopped()) *out = value;
+  return !x.stopped();
+}
+
 }  // namespace
 
 bool IsElementary(const Expr& e) {
@@ -589,7 +637,10 @@ bool Execution::TryAssign(const Expr& e, Datum* out) {
   const Frame frame{.row = &parameters};
   held = 0;
   if (e.type == type_oid::kBool) {
-    if (const Verdict verdict = EvaluateCondition(e, frame, *this); verdict != Verdict::kNull) {
+    const bool of_integers = e.kind == Kind::kCompare && IsPlainInteger(e.compared);
+    const Verdict verdict =
+        of_integers ? CompareIntegerOperands(e, frame, *this) : EvaluateCondition(e, frame, *this);
+    if (verdict != Verdict::kNull) {
       *out = Datum(verdict == Verdict::kTrue);
       return true;
     }
@@ -597,14 +648,9 @@ bool Execution::TryAssign(const Expr& e, Datum* out) {
     out->SetInteger(n);
     return true;
   }
-  Datum scratch;
-  const Datum& value = Look(e, frame, *this, scratch);
-  if (stopped()) {
-    Forget();
-    return false;
-  }
-  *out = value;
-  return true;
+  if (CopyValueOf(e, frame, *this, out)) return true;
+  Forget();
+  return false;
 }
 
 Datum Evaluate(const Expr& e, const Frame& frame, Execution& x) {

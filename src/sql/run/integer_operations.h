@@ -10,7 +10,7 @@
 namespace coterie::sql {
 
 /// By the OIDs of pg_proc, for all pairs of int4 and int8.
-inline Arithmetic IntegerOperationOf(Oid function) {
+[[gnu::always_inline]] inline Arithmetic IntegerOperationOf(Oid function) {
   switch (function) {
     case 177:
     case 463:
