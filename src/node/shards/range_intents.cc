@@ -31,6 +31,7 @@ constexpr Knob kConvertedRecords("ranges.converted_records", 1000, 2);
 constexpr Knob kReclaimedRunBytes("ranges.reclaimed_run_bytes", 64U << 20, 64U << 10);
 constexpr Duration kConversionInterval = 500ms;
 constexpr Knob kFileRunBytesMin("ranges.file_run_bytes", 1U << 20, 128);
+constexpr std::uint64_t kFileRunRecordsMin = 16'000;
 constexpr Knob kConvertedFileBytes("ranges.converted_file_bytes", 4U << 20, 4096);
 constexpr Duration kConvertedFilePoll = 5ms;
 constexpr Duration kConvertedFileWait = 100ms;  // for that of another shard
@@ -52,7 +53,8 @@ void RangeGroup::StartConversion() {
 bool RangeGroup::ConvertsByFile() {
   const Instant now = world_.Now();
   if (store_.ingests_conversion()) return true;
-  if (store_.unconverted().runs == 0) {
+  const ranges::Store::Unconverted left = store_.unconverted();
+  if (left.runs == 0) {
     converting_ = {};
     return false;
   }
@@ -62,8 +64,9 @@ bool RangeGroup::ConvertsByFile() {
   }
   if (store_.applied() > converting_.applied + kBusyShardCommands)
     converting_.busy_until = now + (2 * kBusyShardWindow);
-  return now >= converting_.busy_until &&
-         store_.unconverted().next_bytes >= kFileRunBytesMin.value() &&
+  const bool is_large =
+      left.next_bytes >= kFileRunBytesMin.value() || left.records / left.runs >= kFileRunRecordsMin;
+  return now >= converting_.busy_until && is_large &&
          HasFeature(among_.active_version(), Feature::kIngestedRuns);
 }
 
