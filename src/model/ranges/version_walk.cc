@@ -2,13 +2,9 @@
 
 #include <utility>
 
-#include "base/knob.h"
-
 namespace coterie::ranges {
 
 namespace {
-/// Over older versions: a seek looks into every file.
-constexpr Knob kStepsBeforeSeek("ranges.steps_before_seek", 8);
 constexpr std::size_t kBytesOfStep = 512;
 }  // namespace
 

@@ -8,6 +8,7 @@
 #include <string_view>
 
 #include "base/coding.h"
+#include "base/knob.h"
 #include "base/status.h"
 #include "clock/hybrid.h"
 #include "coterie/txn.pb.h"
@@ -68,21 +69,25 @@ class VersionWalk {
   const storage::PackedBlock* block() const { return at_->packed().block; }
   /// The fast path of a forward scan. It moves on through the current cached block, if any, and
   /// calls `visit(value, key)` for each key with a value, until that returns false. `key()` gives
-  /// the key. It stops before a later version and before `dead_max` deleted keys in a row, and then
-  /// stands at the last visited key. Returns how many deleted keys it has passed. The values stay
-  /// valid until it moves again. Requires: the current key has a value.
+  /// the key. It stops before a later version, many older ones, or `dead_max` deleted keys in a
+  /// row, and then stands at the last visited key. Returns how many deleted keys it has passed. The
+  /// values stay valid until it moves again. Requires: the current key has a value.
   template <class Visit>
   std::size_t VisitBlock(std::size_t dead_max, Visit visit) {
     const storage::PackedRecords records = reverse_ ? storage::PackedRecords() : at_->packed();
     if (records.block == nullptr) return 0;
     const storage::PackedBlock& block = *records.block;
     const HybridTime at = times_.at;
-    std::size_t last = records.at, dead = 0, passed = 0;
+    std::size_t last = records.at, older = 0, dead = 0, passed = 0;
     for (std::size_t n = last + 1; n < records.end; ++n) {
       constexpr std::size_t kRecordsAhead = 12;
       if (n + kRecordsAhead < records.end)
         __builtin_prefetch(block.value(n + kRecordsAhead).data());
-      if (block.repeats_key(n)) continue;
+      if (block.repeats_key(n)) {
+        if (++older > kStepsBeforeSeek.value()) break;
+        continue;
+      }
+      older = 0;
       if (TimeOf(block.suffix(n)) > at) break;
       std::string_view value = block.value(n);
       if (value.starts_with(layout::kPlainValue)) [[likely]] {
@@ -106,6 +111,9 @@ class VersionWalk {
   }
 
  private:
+  /// Over older versions: a seek looks into every file.
+  static constexpr Knob kStepsBeforeSeek{"ranges.steps_before_seek", 8};
+
   static HybridTime TimeOf(std::string_view record) {
     return HybridTime(
         ~std::byteswap(LoadFixed64(&record[record.size() - storage::Engine::kVersionBytes])));
