@@ -2,10 +2,11 @@
 """The requests to shards, and the heartbeat rounds, that pgbench's transactions need on three nodes with default settings.
 src/sql/request_test.cc has the counts of the single statements."""
 
+import collections
 import re
 import urllib.request
 
-from demo_cluster import claim, main, run, wait_for
+from demo_cluster import claim, does, main, run, wait_for
 from e2e_sql import SqlCluster
 from protocols.postgres.e2e_sql_sessions import expect, refusal, session
 
@@ -30,6 +31,7 @@ INSERT = """\\set id random(1, 1000000000000000)
 INSERT INTO member VALUES (:id, :id);
 """
 COUNTER = re.compile(r'^coterie_(?:transaction_requests_total\{kind="(read|lock|check|write)"\}|raft_read_(rounds)_total) (\S+)$', re.M)
+COST = re.compile(r"^coterie_(engine_reads|raft_proposed_entries)_total (\S+)$", re.M)
 
 
 def counters(demo):
@@ -38,6 +40,15 @@ def counters(demo):
         with urllib.request.urlopen(f"http://{node['address']}:2379/metrics", timeout=60) as response:
             for kind, rounds, value in COUNTER.findall(response.read().decode()):
                 total[kind or rounds] = total.get(kind or rounds, 0) + float(value)
+    return total
+
+
+def costs(demo):
+    total = collections.Counter(counters(demo))
+    for node in demo.nodes.values():
+        with urllib.request.urlopen(f"http://{node['address']}:2379/metrics", timeout=60) as response:
+            for name, value in COST.findall(response.read().decode()):
+                total[name] += float(value)
     return total
 
 
@@ -57,14 +68,14 @@ def needs(demo, name, script, mode, expected):
     claim(seen[-1] == expected, f"{name}, {mode}, needs {expected}", seen)
 
 
-def pgbench_needs_few_round_trips(demo):
+def create_tables(demo):
     wait_for("SQL is served", lambda: not refusal(demo))
     made = run("pgbench", *demo.at("n1"), "-i", "-I", "dtp", "postgres")
     claim(made.code == 0, "pgbench creates its tables", made)
     with session(demo) as one:
         expect(one, "INSERT INTO pgbench_accounts SELECT generate_series(1, 100), 1, 0",
                "INSERT INTO pgbench_tellers SELECT generate_series(1, 10), 1, 0", "INSERT INTO pgbench_branches VALUES (1, 0)",
-               "CREATE TABLE member (id bigint PRIMARY KEY, code bigint UNIQUE)")
+               "CREATE TABLE IF NOT EXISTS member (id bigint PRIMARY KEY, code bigint UNIQUE)")
 
         def has_lease():
             before = counters(demo)["read"]
@@ -72,10 +83,39 @@ def pgbench_needs_few_round_trips(demo):
             return counters(demo)["read"] - before < 15
 
         wait_for("the node leases the catalog's version", has_lease)
+
+
+def pgbench_needs_few_round_trips(demo):
+    create_tables(demo)
     for mode in ("simple", "extended", "prepared"):
         needs(demo, "a point select", SELECT, mode, {"read": 1, "rounds": 1})
         needs(demo, "TPC-B", TPCB, mode, {"lock": 3, "write": 1, "rounds": 1})
         needs(demo, "an INSERT", INSERT, mode, {"write": 1})
+
+
+def tpcb_stays_within(demo, clients, limits):
+    """The best of several runs counts, which leaves out cold caches and the background's work."""
+    seen = []
+    for _ in range(10):
+        before = costs(demo)
+        done = run("pgbench", *demo.at("n1"), "-n", "-M", "prepared", "-c", clients, "-t", TRANSACTIONS // clients, "--max-tries=100",
+                   "-f", "-", "postgres", stdin=TPCB)
+        claim(done.code == 0, "pgbench runs TPC-B", done)
+        spent = costs(demo) - before
+        seen.append({name: spent[name] / TRANSACTIONS for name in limits})
+        if within := all(seen[-1][name] < limit for name, limit in limits.items()):
+            break
+    claim(within, f"a transaction of {clients} clients stays within {limits}", seen)
+
+
+def leases_and_a_hot_row_add_no_work(demo):
+    create_tables(demo)
+    does(demo, "set", "leader_leases", "yes", "--keyspace", "postgres")
+    tpcb_stays_within(demo, 1, {"read": 0.5, "lock": 3.5, "write": 1.5, "raft_proposed_entries": 1.5, "rounds": 1.5})
+    does(demo, "set", "leader_leases", "no", "--keyspace", "postgres")
+    # Each client waits for the one branch, and then checks the versions that were written meanwhile. A long wait repeats its request, so
+    # the number of those depends on time.
+    tpcb_stays_within(demo, 10, {"write": 1.5, "raft_proposed_entries": 1.5, "engine_reads": 2})
 
 
 def a_lone_insert_reports_its_duplicate(demo):
@@ -90,5 +130,6 @@ def a_lone_insert_reports_its_duplicate(demo):
 
 
 if __name__ == "__main__":
-    main(a_lone_insert_reports_its_duplicate, pgbench_needs_few_round_trips,
-         cluster=SqlCluster(stable_leaders=True, table_shards=0))  # The numbers of requests depend on the shards.
+    main(a_lone_insert_reports_its_duplicate, pgbench_needs_few_round_trips, leases_and_a_hot_row_add_no_work,
+         # The numbers of requests depend on the shards, and leases need a bound on the clocks' error.
+         cluster=SqlCluster(stable_leaders=True, table_shards=0, environment={"COTERIE_CLOCK_SOURCE": "1ms"}))
