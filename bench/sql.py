@@ -11,7 +11,7 @@ usage: bench/sql.py [--only LINE,...] [--nodes 1,3] [--rounds N] [--no-postgres]
 
 One line, quickly: bench/sql.py --only index --rows 200000 --rounds 1 --no-postgres
 
-PostgreSQL is as Debian sets it up, with fsync on and over TCP, but its shared buffers are as large as a node's whole memory. One Coterie node
+PostgreSQL is as Debian sets it up, with fsync on and over TCP, but its shared buffers are as large as a node's whole memory. One node
 is compared with one server, and three nodes with a primary and two standbys; in both, two servers have each write on their disks. CPU time
 is that of all servers together, from /proc, and on a busy machine it is the figure to go by. Nothing here passes or fails.
 """
@@ -151,7 +151,8 @@ class OneNode(Coterie):
         for endpoint in self.endpoints:
             with urllib.request.urlopen(f"http://{endpoint}/metrics", timeout=60) as response:
                 text += response.read().decode()
-        return {label: sum(map(float, re.findall(rf"^{metric}(?:{{.*}})? (\S+)$", text, re.M))) for label, metric in (COUNTERS | TOTALS).items()}
+        return {label: sum(map(float, re.findall(rf"^{metric}(?:{{.*}})? (\S+)$", text, re.M)))
+                for label, metric in (COUNTERS | TOTALS).items()}
 
     def set_leases(self, value):
         subprocess.run([self.binary, "set", "leader_leases", value, "--keyspace", "postgres", "--dir", self.directory],

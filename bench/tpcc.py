@@ -5,7 +5,7 @@ usage: bench/tpcc.py [--rounds N] [--seconds S] [--clients N] [--warehouses N] [
        [--no-postgres] [--binary PATH] [--json FILE]
 
 pgbench sends the five transactions (test/support/tpcc_pgbench.py) to one server. Each table and index has a shard of its own, so every
-transaction that writes commits on several. The run fails if a consistency condition does not hold afterwards, or with fewer than ten shards.
+transaction that writes commits on several. The run fails if a consistency condition is broken afterwards, or with fewer than ten shards.
 
 The tables are small so that they load quickly; the specification has --items 100000 --customers 3000. This is no TPC-C result.
 """

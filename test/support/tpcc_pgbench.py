@@ -71,8 +71,8 @@ SELECT c_id AS c FROM customer WHERE c_w_id = {warehouse} AND c_d_id = {district
 def new_order(size: Size, count: int, end: str) -> str:
     """§2.4. Each line draws from its own part of the items, so they are distinct and ascending."""
     numbers, part = range(1, count + 1), size.items // count
-    draws = "\n".join(f"\\set i{n} {1 + (n - 1) * part} + {skewed(8191, part)}\n\\set s{n} {home_or_remote(size, 1)}\n\\set q{n} random(1, 10)"
-                      for n in numbers)
+    draws = "\n".join(f"\\set i{n} {1 + (n - 1) * part} + {skewed(8191, part)}\n\\set s{n} {home_or_remote(size, 1)}\n"
+                      f"\\set q{n} random(1, 10)" for n in numbers)
     values = ", ".join(f"({n}, :i{n}::int, :s{n}::int, :q{n}::int)" for n in numbers)
     lines = f"(VALUES {values}) AS line (number, item, supplier, quantity)"
     return rf"""\set c 1 + {skewed(1023, size.customers)}
