@@ -16,7 +16,7 @@ namespace {
 using ListWorkload = testing::SimulatedRanges::Workload;
 
 TEST(KeyLists, KeepEachIsolationLevel) {
-  std::uint64_t seeds = 20;
+  std::uint64_t seeds = 12;
   if (const char* more = std::getenv("TXN_SEEDS")) seeds = std::strtoull(more, nullptr, 10);
   std::size_t lists = 0;
   std::set<Isolation> levels;

@@ -142,8 +142,9 @@ std::string ActionText(const TableRules::Child& child, bool updates, const Catal
 
 /// Whether ForKeyArray applies to the statements of the key.
 bool TakesKeyArray(const TableRules::Child& child, const Catalog& catalog) {
-  return child.key->columns_size() == 1 &&
-         ArrayTypeOf(child.table->types[child.key->columns(0) - 1]) != 0 &&
+  const Oid type = child.table->types[child.key->columns(0) - 1];
+  // A domain may be over an array, which ANY cannot take as an element.
+  return child.key->columns_size() == 1 && !IsDomain(type) && ArrayTypeOf(type) != 0 &&
          fk::Referring(*child.table, *child.key, catalog).ends_with(" $1");
 }
 

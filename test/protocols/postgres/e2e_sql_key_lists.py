@@ -53,6 +53,27 @@ def a_thousand_keys_take_few_requests(demo):
     one.expect("DELETE FROM orders WHERE id > 1900", "23503")
 
 
+def a_delete_of_many_parents_acts_on_keys_of_any_type(demo):
+    one = connect(demo)
+    labels = ", ".join(f"'{n}'" for n in range(1, 31))
+    one.expect(f"CREATE EXTENSION citext; CREATE TYPE label AS ENUM ({labels}); CREATE TYPE pair AS (a int, b int); "
+               "CREATE DOMAIN small AS int CHECK (VALUE < 21); CREATE DOMAIN ints AS int[]", "CREATE DOMAIN")
+    kinds = [("bigint", "smallint", "g", "g"), ("numeric", "int", "g", "g"), ("text", "varchar(9)", "g", "g"),
+             ("char(4)", "char(6)", "g", "g"), ("citext", "citext", "'a' || g", "'A' || g"), ("int", "small", "g", "g"),
+             *((name, name, value, value) for name, value in
+               (("label", "g::text::label"), ("pair", "(g, g)::pair"), ("int[]", "ARRAY[g]"), ("ints", "ARRAY[g]")))]
+    for number, (parent_type, child_type, parent_value, child_value) in enumerate(kinds):
+        parent = f"p{number}"
+        fill(one, parent, f"n int PRIMARY KEY, k {parent_type} UNIQUE", f"g, {parent_value}", 30)
+        for action, wanted in (("CASCADE", [(5, 5)]), ("SET NULL", [(20, 5)]), ("RESTRICT", "23503"), ("NO ACTION", "23503")):
+            fill(one, "c", f"k {child_type} REFERENCES {parent} (k) ON DELETE {action}", child_value, 20)
+            for level in LEVELS:
+                one.expect(f"BEGIN ISOLATION LEVEL {level}; DELETE FROM {parent} WHERE n > 20", "DELETE 10")
+                one.expect(f"DELETE FROM {parent} WHERE n > 5; SELECT count(*), count(k) FROM c", wanted)
+                one.expect("ROLLBACK", "ROLLBACK")
+            one.expect("DROP TABLE c", "DROP TABLE")
+
+
 def a_short_list_conflicts_only_on_its_keys(demo):
     one, other = connect(demo), connect(demo)
     fill(one, "stock", "id int PRIMARY KEY, n int", "g, 0", 100)
@@ -81,12 +102,14 @@ def range_locks_keep_parents_and_admit_other_writes(demo):
             other.expect(f"BEGIN ISOLATION LEVEL {level}; SET LOCAL lock_timeout = 20; {removal}; COMMIT", "55P03")
             other("ROLLBACK")
     other.expect(f"BEGIN; UPDATE parent SET n = 1 WHERE id IN ({by_id}, {by_code}); INSERT INTO child VALUES ({by_id + 2}, {by_code + 2}); "
-                 f"INSERT INTO parent VALUES ({by_id + 1}, {by_code + 1}); DELETE FROM parent WHERE id = {2 * rows + 600}; COMMIT", "COMMIT")
+                 f"INSERT INTO parent VALUES ({by_id + 1}, {by_code + 1}); DELETE FROM parent WHERE id = {2 * rows + 600}; COMMIT",
+                 "COMMIT")
     one.expect("COMMIT", "COMMIT")
     for removal in removals:
         other.expect(removal, "23503")
 
 
 if __name__ == "__main__":
-    main(a_thousand_keys_take_few_requests, a_short_list_conflicts_only_on_its_keys, range_locks_keep_parents_and_admit_other_writes,
+    main(a_thousand_keys_take_few_requests, a_delete_of_many_parents_acts_on_keys_of_any_type,
+         a_short_list_conflicts_only_on_its_keys, range_locks_keep_parents_and_admit_other_writes,
          cluster=SqlCluster(1, stable_leaders=True, table_shards=0))  # The numbers of requests depend on the shards.
