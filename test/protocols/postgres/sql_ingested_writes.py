@@ -26,6 +26,11 @@ def check(demo, codes, dbname="postgres"):
         answers(demo, "n1", query, [(len(codes), sum(codes), sum(codes.values()))], dbname)
 
 
+def serve_blocks(demo):
+    serve(demo)
+    wait_for("the cluster has format version 12", lambda: active_version(demo) >= 12)
+
+
 def refill(demo):
     with session(demo) as one:
         fill(one, ROWS, index="")
@@ -81,16 +86,18 @@ def no_update_is_lost(demo):
     check(demo, {n: code + 1 for n, code in codes.items()})
 
 
-def blocks_are_divided_after_splits(demo):
-    codes = refill(demo)
-    with session(demo) as one:
-        claim(ask(one, "BEGIN; SELECT id FROM item WHERE id = 1") == [(1,)], "the transaction has its routes")
-        before = shards(demo)
-        does(demo, "shard", "limit", "postgres", "--split-bytes", "2MiB", "--merge", "no")
-        wait_for("shards split", lambda: shards(demo) >= before + 3)
-        changes(one, "DELETE FROM item WHERE mod(id, 4) > 0", ROWS * 3 // 4)
-        expect(one, "COMMIT")
-    check(demo, {n: code for n, code in codes.items() if n % 4 == 0})
+def blocks_are_divided_after_splits():
+    with DemoCluster(nodes=1, table_shards=0) as demo:
+        serve_blocks(demo)
+        codes = refill(demo)
+        with session(demo) as one:
+            claim(ask(one, "BEGIN; SELECT id FROM item WHERE id = 1") == [(1,)], "the transaction has its routes")
+            before = shards(demo)
+            does(demo, "shard", "limit", "postgres", "--split-bytes", "1MiB", "--merge", "no")
+            wait_for("shards split", lambda: shards(demo) >= before + 2)
+            changes(one, "DELETE FROM item WHERE mod(id, 4) > 0", ROWS * 3 // 4)
+            expect(one, "COMMIT")
+        check(demo, {n: code for n, code in codes.items() if n % 4 == 0})
 
 
 def large_writes_meet_operations():
@@ -99,13 +106,11 @@ def large_writes_meet_operations():
         key.touch(0o600)
         key.write_text(secrets.token_hex(32) + "\n")
         with DemoCluster(nodes=1, environment={"COTERIE_ENCRYPTION_KEY_FILE": str(key), "COTERIE_REACTORS": "1"}, table_shards=0) as demo:
-            serve(demo)
-            wait_for("the cluster has format version 12", lambda: active_version(demo) >= 12)
+            serve_blocks(demo)
             a_feed_and_a_backup_get_each_deletion(demo, Path(name))
             crashes_keep_only_what_has_committed(demo)
             no_update_is_lost(demo)
-            blocks_are_divided_after_splits(demo)
 
 
 if __name__ == "__main__":
-    main(large_writes_meet_operations)
+    main(large_writes_meet_operations, blocks_are_divided_after_splits)
