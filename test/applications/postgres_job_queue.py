@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""A poll of graphile-worker after JOBS finished jobs reads at most three times as much as on a new table, also after a restart.
+"""A poll of graphile-worker after JOBS finished jobs takes only a few more reads than on a new table, also after a restart.
 
 It prints the node's CPU time for a poll too."""
 
@@ -13,6 +13,7 @@ from software import fetched
 
 JOBS = int(os.environ.get("JOBS", "500000"))
 POLLS, ROUNDS = 500, 3
+MORE_READS = 10  # a scan of a new table is one seek; later it seeks on both sides of the finished jobs
 READS = ("coterie_engine_reads_total", "coterie_engine_skipped_total", "coterie_packed_reads_total")
 
 
@@ -41,11 +42,11 @@ def polls_do_not_pay_for_finished_jobs(demo):
     does(demo, "set", "history", "24h", "--keyspace", "queue")  # so that no job is purged, however slow the machine is
     fresh = reads_of_a_poll(node, url, "of a new table")
     graphile(url, "jobs", JOBS)
-    claim(0 < reads_of_a_poll(node, url, f"after {JOBS:,} jobs") <= 3 * fresh, "finished jobs cost a poll little")
+    claim(0 < reads_of_a_poll(node, url, f"after {JOBS:,} jobs") <= fresh + MORE_READS, "finished jobs cost a poll little")
     does(demo, "fault", "kill", "n1")
     does(demo, "fault", "restart", "n1")
     wait_for("the database is back", lambda: run("psql", "-X", url, "-c", "TABLE graphile_worker.migrations").code == 0)
-    claim(reads_of_a_poll(node, url, "after a restart") <= 3 * fresh, "the same after a restart")
+    claim(reads_of_a_poll(node, url, "after a restart") <= fresh + MORE_READS, "the same after a restart")
 
 
 if __name__ == "__main__":
