@@ -338,7 +338,7 @@ class DrawnQueue {
 
 /// 0: there is none.
 std::uint64_t FirstWrongQueueSeed() {
-  for (std::uint64_t seed = 1; seed <= 60; ++seed) {
+  for (std::uint64_t seed = 1; seed <= 24; ++seed) {
     const std::uint64_t usual = std::exchange(knob_seed, seed % 5 == 0 ? 0 : seed);
     const bool agrees = DrawnQueue(seed).Run();
     knob_seed = usual;

@@ -13,6 +13,15 @@ namespace {
 constexpr std::size_t kStepsOfGap = 8;
 
 bool HasNoKeys(const txn::Span& span) { return !span.end().empty() && span.begin() >= span.end(); }
+
+/// Whether the previous page of a scan has left a dead span that this one may continue.
+bool IsBehindDeadSpan(const DeadSpans& dead, const std::string& front,
+                      const LiveWalk::Options& options) {
+  if (dead.bytes() == 0 || front.empty()) return false;
+  txn::Span passed;
+  options.reverse ? passed.set_begin(front) : passed.set_end(front);
+  return dead.AtFront(passed, !options.reverse, options.times.at).has_value();
+}
 }  // namespace
 
 std::string LiveWalk::Before(std::string_view prefix) const {
@@ -53,13 +62,15 @@ bool LiveWalk::Next() {
     if (!status_) break;
     CloseGap();
   }
-  // Also after a cache miss, so that the next attempt does not pass the same keys.
-  if (EndStretch()) RememberStretch(Reached());
+  // The next page, or the next attempt after a cache miss, continues the stretch however short it
+  // is.
+  if (std::exchange(stretch_.open, false)) RememberStretch(Reached());
   return false;
 }
 
 Result<bool> LiveWalk::OpenGap() {
   done_ = done_ || HasNoKeys(rest_);
+  if (work_ == 0) after_dead_ = IsBehindDeadSpan(dead_, Front(rest_), options_);
   while (!done_) {
     if (auto dead = dead_.AtFront(rest_, options_.reverse, options_.times.at)) {
       AdvanceTo(options_.reverse ? dead->begin : dead->end);
