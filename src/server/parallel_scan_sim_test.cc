@@ -22,6 +22,7 @@ TEST(ParallelScanSim, OtherCoresGiveTheSameResultsAndErrors) {
   const auto ask = [&](const std::string& statement) {
     std::string text = "no response";
     cluster.Ask([&](runtime::World& world) { return AskFirstNode(&world, statement, &text); });
+    cluster.sim().RunFor(1s);  // or the next statement would count as competing with this one
     return text;
   };
   const auto parallel_rows = [&] {

@@ -28,8 +28,13 @@ void ScanPacer::Pause(std::uint64_t transaction) {
 // Only requests during a scan count, so a client's earlier statements do not slow its own scan.
 void ScanPacer::OnRequest(std::uint64_t transaction) {
   const Instant now = executor_.Now();
-  if (transaction != scanner_ && (paused() || now < scanning_until_)) {
+  if (transaction == scanner_) return;
+  if (paused()) {
     contended_until_ = now + kContentionLasts;
+  } else if (now < scanning_until_) {
+    // The scan may have ended, and this may be its client's next statement. If not, further
+    // requests will arrive in the longer pauses.
+    contended_until_ = std::max(contended_until_, now + kScanGapMax);
   }
 }
 

@@ -31,6 +31,15 @@ TEST_F(ScanPacing, IgnoresEarlierRequestsAndTheScannersOwn) {
   EXPECT_EQ(pacer_.page_bytes(), SIZE_MAX);
 }
 
+TEST_F(ScanPacing, HardlySlowsAScanThatFollowsAnother) {
+  pacer_.Pause(kScanner);
+  AwaitResume();
+  pacer_.OnRequest(kOther);
+  EXPECT_TRUE(pacer_.contended());
+  sim_.RunFor(5ms);
+  EXPECT_FALSE(pacer_.contended());
+}
+
 TEST_F(ScanPacing, SlowsDownOnlyWhileOtherTransactionsAreActive) {
   pacer_.Pause(kScanner);
   pacer_.OnRequest(kOther);
