@@ -73,7 +73,13 @@ struct ResidentTable::Index {
     }
   };
   using Part = absl::flat_hash_set<Record*, Hash, Equal>;
-  Part& PartOf(std::uint64_t hash) { return parts[hash >> 56]; }
+  /// Equal parts would all double within a few commands. Here their shares rise from one to two,
+  /// which spreads their growth over a doubling of the table.
+  Part& PartOf(std::uint64_t hash) {
+    constexpr std::uint64_t kOne = 1U << 16;
+    const std::uint64_t x = hash >> 48;
+    return parts[(x * ((4 * kOne) - x) / 3) >> 24];
+  }
 
   std::array<Part, 256> parts;  // each grows by itself, so that no command waits for all
 };
