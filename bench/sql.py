@@ -7,7 +7,8 @@ usage: bench/sql.py [--only LINE,...] [--nodes 1,3] [--rounds N] [--no-postgres]
   select, tpcb   pgbench -S and its TPC-B-like transaction, after the standard `pgbench -i`
   leases         those two again with leader leases, on three nodes
   hot            serializable transactions that move an amount between two of 100 rows
-  bulk           all of copy, sort, join, index, delete-half, group and delete, on one node, for each size in --rows; PostgreSQL gets the first
+  bulk           all of copy, sort, join, index, delete-half, group and delete, on one node, for each size in --rows;
+                 PostgreSQL gets the first
 
 One line, quickly: bench/sql.py --only index --rows 200000 --rounds 1 --no-postgres
 
@@ -196,7 +197,7 @@ def measure_load(system: Postgres | OneNode, words: list, options: argparse.Name
     """CPU time and counters include the work after the last reply. `reports` gets all that pgbench prints."""
     settle(system)
     pgbench = ["-n", "-M", options.protocol, "-c", options.clients, *words]
-    warm_up = run("pgbench", system, *pgbench, "-T", min(3, options.seconds))  # leaders and caches settle
+    warm_up = run("pgbench", system, *pgbench, "-T", min(options.warm_up, options.seconds))  # leaders and caches settle
     counters, before = system.counters(), system.cpu()
     out = run("pgbench", system, *pgbench, "-T", options.seconds)
     spent = system.cpu() - before + settle(system)
@@ -343,6 +344,7 @@ def main() -> None:
     parser.add_argument("--protocol", choices=["simple", "extended", "prepared"], default="prepared")
     parser.add_argument("--reactors", help="of each node; by default auto for one node, and 1 for three")
     parser.add_argument("--rows", type=lambda text: [int(rows) for rows in text.split(",")], default=[1_000_000, 10_000_000])
+    parser.set_defaults(warm_up=3)
     options = parser.parse_args()
     OneNode.reactors = options.reactors
     applies = {1: set(options.only) - {"leases"}, 3: set(options.only) - set(BULK)}

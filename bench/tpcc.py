@@ -63,7 +63,7 @@ def main() -> None:
     parser.add_argument("--standbys", type=int, default=1, help="one of them must confirm each commit")
     parser.add_argument("--leases", action="store_true", help="set leader_leases")
     parser.add_argument("--no-postgres", action="store_true", help="measure only Coterie")
-    parser.set_defaults(protocol="prepared")
+    parser.set_defaults(protocol="prepared", warm_up=6)  # leaders move by the load of the last 5 to 10 s
     options = parser.parse_args()
     ReplicatedPostgres.nodes = 1 + options.standbys
     pair = (ReplicatedPostgres, ShardedNodes)
