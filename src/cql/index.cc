@@ -286,11 +286,10 @@ bool CanDeleteEntries(Engine& engine, const Keyspace& keyspace, std::string_view
   return engine.tables().CountReachable(keyspace.stored_name, partition) >= keyspace.replicas;
 }
 
-std::optional<tables::EntrySource> SourceForSkipping(Engine& engine, const Keyspace& keyspace,
-                                                     std::string_view partition, const Table& table,
-                                                     const Index* index) {
-  if (CanDeleteEntries(engine, keyspace, partition) ||
-      !HasFeature(engine.control().map()->active_version, Feature::kCqlStaleEntries)) {
+std::optional<tables::EntrySource> SourceForSkipping(Engine& engine, const Keyspace& /*keyspace*/,
+                                                     std::string_view /*partition*/,
+                                                     const Table& table, const Index* index) {
+  if (!HasFeature(engine.control().map()->active_version, Feature::kCqlStaleEntries)) {
     return std::nullopt;
   }
   if (index == nullptr) return tables::EntrySource{.table = table.version.id};

@@ -251,7 +251,11 @@ Task<Result<tables::ReadReply>> TableService::Read(ShardId shard,
     COT_ASSIGN(const Slot* const slot, Coordinating(shard, versions, request->salvage));
     if (has_ended()) return Fail(ErrorCode::kNotReplica, "the shard was split");
     if (!agreed.empty()) shown = slot->tracker.applied();
-    if (request->entries_of) {
+    // With all replicas up, the reader gets the stale entries in order to delete them.
+    const auto is_down = [this](const Remote& other) {
+      return !state_.host.transport.connected(other.node) || state_.IsDead(other.node);
+    };
+    if (request->entries_of && std::ranges::any_of(slot->others, is_down)) {
       const VersionVector shared = SharedWith(read, agreed, slot->tracker.applied());
       return state_.tables.Read(shard, *request, {}, &shared);
     }

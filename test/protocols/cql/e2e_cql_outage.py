@@ -34,14 +34,14 @@ def stale_entries_cost_one_read(demo):
     wait_for("all replicas have the rows", lambda: len(ids(session, VIEW, Level.ALL)) == ROWS + 1)
     apart, session = session, connect(demo)
     does(demo, "fault", "partition", "n3")
-    wait_for("n1 has noticed", lambda: type(error_of(session, f"{VIEW} LIMIT 1", Level.ALL)).__name__ == "Unavailable")
     for row in range(5):
         apart.execute(SimpleStatement(SET.format(3, "new", row), consistency_level=Level.ONE))
     for first, text in enumerate(ENDINGS):
         fill(session, text, [(i,) for i in range(first, ROWS, len(ENDINGS))])
     claim(ids(session, VIEW) == ids(session, INDEX) == [ROWS], "one row is left")
-    costs = reads(session, f"{VIEW} LIMIT 1"), rows_checked(session)
-    claim(costs == (1, 1), "later reads get only its entry", costs)
+    # No entry can be deleted meanwhile: this only waits until n1 takes n3 for dead.
+    wait_for("the view gets only its entry", lambda: reads(session, f"{VIEW} LIMIT 1") == 1)
+    wait_for("the index gets only its entry", lambda: rows_checked(session) == 1)
     session.execute(SET.format(3, "new", 100))
     claim(ids(session, VIEW) == ids(session, INDEX) == [100, ROWS], "a row among the skipped ones comes back")
 
