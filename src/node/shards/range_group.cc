@@ -240,6 +240,7 @@ runtime::Task<Result<txn::Reply>> RangeGroup::Lead(txn::Request request, Term te
   if (!request.has_unlock() && !request.has_batch() &&
       request.refresh().purpose() != txn::Refresh::ADVANCE) {
     load_.Note(txn::FirstKeyOf(request), request.has_write(), came);
+    load_.NoteList(request.read().list(), came);
   }
   if (request.has_read() && request.read().at() == 0) request.mutable_read()->set_at(Tick().value);
   // The barrier tells a quorum that this time is over, before anything is read at it.
@@ -290,6 +291,7 @@ runtime::Task<Result<txn::Reply>> RangeGroup::LeadMany(txn::Request together, Te
   for (txn::Request& one : *together.mutable_many()->mutable_requests()) {
     if (!Reads(one)) co_return Fail(ErrorCode::kMalformed, "together are only reads");
     if (--left % kKeysOfRequest == 0) load_.Note(txn::FirstKeyOf(one), /*writes=*/false, came);
+    load_.NoteList(one.read().list(), came);
     if (one.has_read() && one.read().at() == 0) one.mutable_read()->set_at(now);
     (void)clock_.Observe(TimeOf(one), world_.WallNow());
   }
@@ -312,7 +314,6 @@ runtime::Task<Result<txn::Reply>> RangeGroup::LeadMany(txn::Request together, Te
 runtime::Task<Result<txn::Reply>> RangeGroup::Answer(txn::Request request, Term term, Instant came,
                                                      Instant deadline, ranges::PinnedRows* pinned) {
   NoteOldReader(request);
-  if (!request.read().list().empty()) load_.NoteList(request.read().list(), came);
   std::uint64_t hurried = 0;  // the transaction that was told last that it is waited for
   Instant unlocked = came;    // who has stood in line for long may only now meet an intent
   // A decision on a write or a lock changes the gate, so it cannot be dropped after a cache miss.
