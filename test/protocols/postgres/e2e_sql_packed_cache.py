@@ -37,7 +37,7 @@ def repeated_reads_skip_the_engine():
             expect(one, "CREATE TABLE item (id int PRIMARY KEY, amount int)")
             copy(one, "item", ((n, 1) for n in range(rows)))
             keys = ",".join(map(str, range(0, rows, 4)))
-            becomes_cheap("repeated lookups read no engine", (f"SELECT sum(amount) FROM item WHERE id IN ({keys})", [(rows // 4,)]), rows // 4)
+            becomes_cheap("lookups load their blocks", (f"SELECT sum(amount) FROM item WHERE id IN ({keys})", [(rows // 4,)]), rows // 4)
             becomes_cheap("a repeated scan reads no engine", ("SELECT sum(amount) FROM item", [(rows,)]), rows)
             becomes_cheap("nor does a backward scan", (f"SELECT id FROM item ORDER BY id DESC OFFSET {rows - 1} LIMIT 1", [(0,)]), rows)
             loaded, hits = metric(demo, "packed_loaded_records"), metric(demo, "packed_reads")
