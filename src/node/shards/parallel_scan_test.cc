@@ -25,6 +25,7 @@ class ParallelScans : public ::testing::Test {
 
   ParallelScans() {
     sim_.Start(node_, [](runtime::World& world) { return Stay(&world); });
+    world().memory().pool()->SetLimit(256U << 20);
     program_.set_table_columns(1);
     program_.set_reads_all(true);
     program_.add_outputs(0);

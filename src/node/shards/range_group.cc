@@ -371,9 +371,8 @@ runtime::Task<Result<txn::Reply>> RangeGroup::Answer(txn::Request request, Term 
     if (!locked) {
       waited_ = world_.Now();
       const txn::Owner& owner = decision.reply.blocker();
-      if (std::exchange(hurried, owner.id().number()) != owner.id().number()) {
+      if (std::exchange(hurried, owner.id().number()) != owner.id().number())
         scope_.Spawn(Hurry(owner));
-      }
     }
     if (world_.Now() >= patience) co_return std::move(decision.reply);
     // A busy key always has a next intent, so a reader waits only for those from before it came.
