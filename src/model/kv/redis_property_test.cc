@@ -88,6 +88,7 @@ class DrawnRedisLog {
 
   std::vector<Entry> entries;
   std::size_t upgraded_at = SIZE_MAX;  ///< the entries from here on may be of version 12
+  bool patches = false;                ///< staged transactions may have them
 
  private:
   bool upgraded() const { return entries.size() >= upgraded_at; }
@@ -232,8 +233,8 @@ class DrawnRedisLog {
     const bool overtaken = random_.Chance(0.5);
     for (auto& [key, value] : writes) {
       // The base may be a key that an earlier part changes or deletes.
-      const auto base = At(revision()).find(random_.Chance(0.5) ? key : Key());
-      if (!overtaken && value && base != At(revision()).end()) {
+      const auto base = At(revision()).find(!patches || random_.Chance(0.5) ? key : Key());
+      if (patches && !overtaken && value && base != At(revision()).end()) {
         const std::string splices = Splice(*value = base->second);
         builder.WritePatch(
             key, EncodePatch({.base = base->first == key ? "" : base->first, .splices = splices}),
@@ -331,8 +332,9 @@ class CrashingEngine final : public testing::MapEngine {
 /// Each step returns the first difference as an error.
 class RedisModelRun {
  public:
-  explicit RedisModelRun(std::uint64_t seed)
+  RedisModelRun(std::uint64_t seed, bool patches)
       : random_(seed), log_(random_, seed % 3 == 0), engine_(random_) {
+    log_.patches = patches;
     if (seed % 5 != 0) log_.upgraded_at = log_.entries.size() + random_.Below(60);
   }
 
@@ -533,12 +535,12 @@ class RedisModelRun {
 };
 
 /// "" if there is none. Every other seed runs with tiny knobs.
-std::string FirstRedisModelDifference(std::uint64_t seeds) {
+std::string FirstRedisModelDifference(std::uint64_t seeds, bool patches = false) {
   const std::uint64_t knobs = knob_seed;
   std::string difference;
   for (std::uint64_t seed = 1; seed <= seeds && difference.empty(); ++seed) {
     knob_seed = seed % 2 == 0 ? seed : 0;
-    const Status same = RedisModelRun(seed).Run();
+    const Status same = RedisModelRun(seed, patches).Run();
     if (!same) difference = "seed " + std::to_string(seed) + ": " + same.error().message;
   }
   knob_seed = knobs;
@@ -547,6 +549,10 @@ std::string FirstRedisModelDifference(std::uint64_t seeds) {
 
 TEST(RedisModelProperty, AgreesWithTheNaiveModelAcrossCrashes) {
   EXPECT_EQ(FirstRedisModelDifference(60), "");
+}
+
+TEST(RedisModelProperty, PatchesAreAppliedOnceAcrossCrashes) {
+  EXPECT_EQ(FirstRedisModelDifference(60, /*patches=*/true), "");
 }
 
 TEST(RedisModelProperty, MutantsDie) {
