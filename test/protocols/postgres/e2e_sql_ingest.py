@@ -52,15 +52,15 @@ def records(demo, node="n1"):
         return {kind: float(value) for kind, value in COUNTER.findall(response.read().decode())}
 
 
-def costs(demo, what, step, ingested, written):
-    """For each row: at least so many records in files, and at most so many in the memtable."""
+def costs(demo, what, step, ingested):
+    """For each row: so many records in files, and next to none in the memtable."""
     before = records(demo)
     step()
     # A conversion goes on after the commit, and must not count for the next step.
-    wait_for(f"{what} is converted", lambda: records(demo)["written"] - before.get("written", 0) >= written * ROWS)
+    wait_for(f"{what} is converted", lambda: sum(records(demo).values()) - sum(before.values()) >= ingested * ROWS)
     each = {kind: (value - before.get(kind, 0)) / ROWS for kind, value in records(demo).items()}
-    claim(ingested - 0.15 <= each["ingested"] <= ingested + 0.01 and each["written"] <= written + 0.15,
-          f"{what} ingests {ingested} and writes {written} records for each row", each)
+    claim(ingested - 0.15 <= each["ingested"] <= ingested + 0.01 and each["written"] <= 0.15,
+          f"{what} ingests {ingested} records for each row", each)
 
 
 def each_row_is_written_once(demo):
@@ -71,16 +71,16 @@ def each_row_is_written_once(demo):
         claim(copy(a, "fresh", lines(shuffled(ROWS))) is None, "COPY into a new table")
         a.expect("COMMIT", "COMMIT")
 
-    costs(demo, "COPY into a new table", copy_into_new_table, 1, 0)
+    costs(demo, "COPY into a new table", copy_into_new_table, 1)
     for text, tag, ingested in (("CREATE TABLE twin AS TABLE fresh", f"SELECT {ROWS}", 1),
                                 ("CREATE UNIQUE INDEX fresh_code ON fresh (code)", "CREATE INDEX", 1),
                                 ("REINDEX INDEX fresh_code", "REINDEX", 1),
                                 ("CREATE INDEX ON twin USING gin ((ARRAY[code, -1 - id % 5, code]))", "CREATE INDEX", 2),
                                 ("ALTER TABLE fresh ALTER code TYPE bigint", "ALTER TABLE", 2)):
-        costs(demo, text, lambda text=text, tag=tag: a.expect(text, tag), ingested, 0)
+        costs(demo, text, lambda text=text, tag=tag: a.expect(text, tag), ingested)
     a.expect(f"CREATE TABLE empty {COLUMNS}", "CREATE TABLE")
     # Each replica converts the committed intents into versions.
-    costs(demo, "COPY into an empty table", lambda: claim(copy(a, "empty", lines(range(ROWS))) is None, "COPY"), 1, 1)
+    costs(demo, "COPY into an empty table", lambda: claim(copy(a, "empty", lines(range(ROWS))) is None, "COPY"), 2)
     a("SET enable_seqscan = off")
     a.expect("SELECT count(*), sum(id) FROM fresh WHERE code >= 0", [(ROWS, sum(range(ROWS)))])
     a.expect("SELECT count(*) FROM twin WHERE ARRAY[code, -1 - id % 5, code] @> '{-3}'", [(ROWS // 5,)])
@@ -105,7 +105,7 @@ def a_restore_ingests_and_splits_ahead(demo):
     shards = len(does(demo, "shard", "list", "restored").splitlines())
     # With a rate, it sends one request at a time. A block that was overtaken would split the shard again, or copy the later rows.
     restore = "backup", "restore", demo.path / "backup", "--keyspace", "saved", "--as", "restored", "--rate", "1GiB"
-    costs(demo, "a restore", lambda: does(demo, *restore), 1, 0)
+    costs(demo, "a restore", lambda: does(demo, *restore), 1)
     claim(len(does(demo, "shard", "list", "restored").splitlines()) == shards + 1, "the restore has split its shard")
     connect_to(demo, a, "restored")
     a.expect("SELECT count(*), sum(id) FROM t", [(ROWS, sum(range(ROWS + 1)))])

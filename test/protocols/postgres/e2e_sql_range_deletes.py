@@ -191,7 +191,10 @@ def settled_metric(demo, name):
     def is_quiet():
         before = metric(demo, name)
         time.sleep(0.7)
-        return metric(demo, name) - before < 200
+        # No counter rises while a conversion waits for its file.
+        jobs = demo.coterie("jobs", "--all", "--output", "json").json()
+        converts = any(job["backlog"] for job in jobs if job["subject"].startswith("runs of"))
+        return not converts and metric(demo, name) - before < 200
 
     wait_for(f"{name} stops rising", is_quiet)
     return metric(demo, name)
