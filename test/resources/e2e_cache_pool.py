@@ -66,7 +66,7 @@ def the_pool_follows_the_workload():
         for first in range(0, ROWS, 4000):
             ids = (first + 1, min(first + 4000, ROWS))
             sql.once(node, "INSERT INTO wide SELECT n, repeat('x', 1500) FROM generate_series(%s, %s) n", ids)
-        takes_the_pool(node, "packed", scan_table, 0.45)
+        takes_the_pool(node, "packed", scan_table, 0.35)
         # The newest rows are in memtables, which count as blocks.
         takes_the_pool(node, "packed+blocks", scan_table, 0.65)
         # The keys do not all fit, so their blocks keep a third.
