@@ -37,7 +37,7 @@ void Load::Note(std::string_view key, bool writes, Instant now) {
 }
 
 void Load::NoteList(std::string_view list, Instant now) {
-  constexpr std::size_t kEntriesOfRequest = 64;
+  constexpr std::size_t kEntriesOfRequest = 16;
   const auto entries = txn::ParseList(list);
   for (std::size_t n = kEntriesOfRequest; entries && n < entries->size(); n += kEntriesOfRequest)
     Note((*entries)[n].begin, /*writes=*/false, now);

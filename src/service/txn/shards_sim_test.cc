@@ -228,7 +228,7 @@ TEST_F(ShardsSim, TheLeaderOfABusyShardFollowsItsGateway) {
   txn::ShardLoad busiest;
   const auto read = [&busiest](Node& node, Transactions& transactions) -> Task<Status> {
     std::vector<std::string> keys;
-    for (int i = 0; i < 800; ++i) keys.push_back(fmt::format("a-{:03}", i));
+    for (int i = 0; i < 200; ++i) keys.push_back(fmt::format("a-{:03}", i));
     for (const Instant until = node.world().Now() + 14s; node.world().Now() < until;) {
       COT_CO_ASSIGN(const auto reader, transactions.Begin("bank", {}, node.world().Now() + 5s));
       COT_CO_TRY(co_await reader->GetMany(keys));
