@@ -286,9 +286,8 @@ bool CanDeleteEntries(Engine& engine, const Keyspace& keyspace, std::string_view
   return engine.tables().CountReachable(keyspace.stored_name, partition) >= keyspace.replicas;
 }
 
-std::optional<tables::EntrySource> SourceForSkipping(Engine& engine, const Keyspace& /*keyspace*/,
-                                                     std::string_view /*partition*/,
-                                                     const Table& table, const Index* index) {
+std::optional<tables::EntrySource> SourceForSkipping(Engine& engine, const Table& table,
+                                                     const Index* index) {
   if (!HasFeature(engine.control().map()->active_version, Feature::kCqlStaleEntries)) {
     return std::nullopt;
   }
@@ -313,8 +312,7 @@ Task<Result<ReadReply>> ReadByIndex(Engine* engine, const IndexLookup* lookup,
                          .slices = {EntriesOfRequest(*lookup, *request)},
                          .rows_max = static_cast<std::uint32_t>(kEntriesAtOnce.value()),
                          .now_s = request->now_s,
-                         .entries_of = SourceForSkipping(*engine, *lookup->keyspace, request->from,
-                                                         *lookup->table, lookup->index)};
+                         .entries_of = SourceForSkipping(*engine, *lookup->table, lookup->index)};
   EntryBatch batch;
   COT_CO_ASSIGN(ReadReply listed, co_await engine->tables().ReadShard(
                                       lookup->keyspace->stored_name, request->from, &read,

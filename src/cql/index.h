@@ -37,10 +37,8 @@ runtime::Task<Result<tables::ReadReply>> ReadByIndex(Engine* engine, const Index
 
 /// Stale entries in the shard of `partition` can be deleted only while all its replicas respond.
 bool CanDeleteEntries(Engine& engine, const Keyspace& keyspace, std::string_view partition);
-/// The ReadRequest::entries_of for that shard. It is set only while stale entries cannot be
-/// deleted, because a read has to get them to delete them. `index` null: they are a view's.
-std::optional<tables::EntrySource> SourceForSkipping(Engine& engine, const Keyspace& keyspace,
-                                                     std::string_view partition, const Table& table,
+/// The ReadRequest::entries_of for a lookup. `index` null: the entries are a view's.
+std::optional<tables::EntrySource> SourceForSkipping(Engine& engine, const Table& table,
                                                      const Index* index);
 
 /// The clustering keys of the entries whose rows `request` asks for.

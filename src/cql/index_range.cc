@@ -181,14 +181,12 @@ Task<Result<bool>> IndexRange::List(Engine* engine, const tables::ReadRequest* r
 
 Task<Result<bool>> IndexRange::ListKeysOfLength(Engine* engine, const tables::ReadRequest* request,
                                                 std::string length_prefix) {
-  tables::ReadRequest read{
-      .table = {lookup_.index->id, request->table.revision},
-      .from = length_prefix + keys_.begin,
-      .to = length_prefix + keys_.end,
-      .slices = {EntriesOfRequest(lookup_, *request)},
-      .now_s = request->now_s,
-      .entries_of = SourceForSkipping(*engine, *lookup_.keyspace, request->from, *lookup_.table,
-                                      lookup_.index)};
+  tables::ReadRequest read{.table = {lookup_.index->id, request->table.revision},
+                           .from = length_prefix + keys_.begin,
+                           .to = length_prefix + keys_.end,
+                           .slices = {EntriesOfRequest(lookup_, *request)},
+                           .now_s = request->now_s,
+                           .entries_of = SourceForSkipping(*engine, *lookup_.table, lookup_.index)};
   while (!IsOverLimit()) {
     COT_CO_ASSIGN(tables::ReadReply reply, co_await ReadEntries(engine, request->from, &read));
     read.resume = EndAtIncompletePartition(reply);
