@@ -63,6 +63,14 @@ def money_is_neither_made_nor_lost():
         redis_sums, redis_done, refused = [], [], []
         clients = {node: [connect(demo, node) for _ in range(2)] for node in demo.nodes}
 
+        wrong = []
+
+        def note(totals, reader, balances):
+            total = sum(map(int, balances.values()))
+            totals.append(total)
+            if total != EACH * len(ACCOUNTS):
+                wrong.append((time.time(), reader, balances))
+
         def transfer(node):
             chance = random.Random(node)
             while not stopping.is_set():
@@ -76,7 +84,7 @@ def money_is_neither_made_nor_lost():
             while not stopping.is_set():
                 seen = transact(demo, node, {"op": "scan", "from": "", "to": ""})
                 if seen:
-                    sums.append(sum(int(item["value"]) for item in seen["results"][0]["items"]))
+                    note(sums, f"a scan at {node}", {item["key"]: item["value"] for item in seen["results"][0]["items"]})
 
         def transfer_by_redis(node):
             chance = random.Random(f"redis {node}")
@@ -94,7 +102,7 @@ def money_is_neither_made_nor_lost():
         def watch_by_redis(node):
             while not stopping.is_set():
                 try:
-                    redis_sums.append(sum(map(int, clients[node][1].mget(ACCOUNTS))))
+                    note(redis_sums, f"MGET at {node}", dict(zip(ACCOUNTS, clients[node][1].mget(ACCOUNTS))))
                 except (redis.RedisError, OSError):
                     time.sleep(0.05)
 
@@ -122,7 +130,8 @@ def money_is_neither_made_nor_lost():
             for thread in threads:
                 thread.join()
         print(f"        {len(done)} transfers, {len(redis_done)} by Redis clients, {len(sums)} and {len(redis_sums)} sums", flush=True)
-        claim(set(sums + redis_sums) == {EACH * len(ACCOUNTS)}, "every sum is the same", set(sums + redis_sums))
+        claim(set(sums + redis_sums) == {EACH * len(ACCOUNTS)}, "every sum is the same", set(sums + redis_sums),
+              f"{len(wrong)} are wrong, and the last scan gave {sums[-1]}", *wrong[:5])
 
 
 def a_counter_that_all_want_counts():
