@@ -17,7 +17,6 @@ namespace coterie::redis::ordered {
 namespace {
 
 using runtime::Task;
-using runtime::Waits;
 
 /// Each attempt gets one collection counted or searched, and the node keeps only some results. A
 /// job that needs more runs as a large one, which needs none.

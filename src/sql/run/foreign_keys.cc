@@ -356,8 +356,7 @@ Task<SqlStatus> TableWriter::RefuseReferred(const TableRules::Child* child, Row 
   error.detail = fmt::format("{} is still referenced from table \"{}\".",
                              shown.empty() ? "Key" : shown, table.name());
   if (!defers) co_return std::unexpected(std::move(error));
-  co_return co_await fk::DeferViolation(&x_, &table, child->key, std::move(*theirs),
-                                        std::move(error));
+  co_return co_await fk::DeferViolation(&x_, &table, child->key, std::move(*theirs), error);
 }
 
 Task<SqlStatus> TableWriter::Finish() {

@@ -134,10 +134,10 @@ SqlError KeyViolation(const SessionState& session, const Table& child,
 }
 
 Task<SqlStatus> DeferViolation(Execution* x, const Table* child, const catalog::ForeignKey* key,
-                               Row values, SqlError error) {
+                               Row values, const SqlError& error) {
   for (const Oid type : TypesOf(key->columns(), *child)) values.emplace_back(std::int64_t{type});
-  values.push_back(Datum::Text(std::move(error.message)));
-  values.push_back(Datum::Text(std::move(error.detail)));
+  values.push_back(Datum::Text(error.message));
+  values.push_back(Datum::Text(error.detail));
   return DeferCheck(x, child->oid(), key->oid(), std::move(values));
 }
 

@@ -42,7 +42,8 @@ SqlError KeyViolation(const SessionState& session, const Table& child,
                       const catalog::ForeignKey& key, std::string message);
 /// Keeps a check that has failed: the child's values, their types, and the error's texts.
 runtime::Task<SqlStatus> DeferViolation(Execution* x, const Table* child,
-                                        const catalog::ForeignKey* key, Row values, SqlError error);
+                                        const catalog::ForeignKey* key, Row values,
+                                        const SqlError& error);
 /// KeyOfParent, in the partition that the values belong to if `parent` has partitions.
 ParentKey LocateParent(const Execution& x, const Table& parent, const catalog::ForeignKey& key,
                        const std::vector<Oid>& types, const Row& values);

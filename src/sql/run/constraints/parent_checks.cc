@@ -285,7 +285,7 @@ Task<SqlStatus> TableWriter::RefuseOrphan(const Table* parent, const std::string
                                  fmt::format("{} is not present in table \"{}\".",
                                              shown.empty() ? "Key" : shown, parent->name()));
   if (!defers) co_return std::unexpected(std::move(error));
-  co_return co_await fk::DeferViolation(&x_, &table_, &key, need->values, std::move(error));
+  co_return co_await fk::DeferViolation(&x_, &table_, &key, need->values, error);
 }
 
 }  // namespace coterie::sql
