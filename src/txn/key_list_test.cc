@@ -17,6 +17,7 @@ using ListWorkload = testing::SimulatedRanges::Workload;
 
 TEST(KeyLists, KeepEachIsolationLevel) {
   std::uint64_t seeds = 12;
+  // NOLINTNEXTLINE(concurrency-mt-unsafe): no other thread changes the environment
   if (const char* more = std::getenv("TXN_SEEDS")) seeds = std::strtoull(more, nullptr, 10);
   std::size_t lists = 0;
   std::set<Isolation> levels;

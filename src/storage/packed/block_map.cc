@@ -28,7 +28,9 @@ BlockMap::Place BlockMap::Locate(std::string_view position, ReadDirection direct
   if (last_found_ != blocks_.end() && contains(last_found_)) return last_found_;
   auto place = direction == ReadDirection::kForward ? blocks_.upper_bound(position)
                                                     : blocks_.lower_bound(position);
-  if (place == blocks_.begin() || !contains(--place)) return blocks_.end();
+  if (place == blocks_.begin()) return blocks_.end();
+  --place;
+  if (!contains(place)) return blocks_.end();
   return last_found_ = place;
 }
 

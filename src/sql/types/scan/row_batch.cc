@@ -91,6 +91,7 @@ Selection RowBatch::Begin(std::span<const std::string_view> rows) {
     if (!OpenStored(table_columns_, rows[row], &values)) continue;
     __builtin_prefetch(values.bytes.data() + std::min(values.bytes.size(), kPrefetchedBytes));
     open[row] = {
+        // NOLINTNEXTLINE(bugprone-suspicious-stringview-data-usage): `count` bounds the bitmap
         .nulls = values.nulls.data(),
         .end = values.bytes.data() + values.bytes.size(),
         .count = static_cast<std::uint16_t>(values.count),
