@@ -51,6 +51,9 @@ class Gate {
                 txn::Lock::Queue queue = txn::Lock::BEHIND_ALL) const {
     return locks_.InTheWay(key, who, mode, now, queue) == nullptr;
   }
+  bool IsLockedBy(std::string_view key, const txn::Id& who) const {
+    return locks_.GrantedAt(key, who).has_value();
+  }
   /// A proposed write is applied, or lost for ever.
   void Settle(std::uint64_t write);
   /// A transaction is over here: answers the keys that it had locked.

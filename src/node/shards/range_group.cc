@@ -353,7 +353,7 @@ runtime::Task<Result<txn::Reply>> RangeGroup::Answer(txn::Request request, Term 
         // What it had locked here is free once it is written.
         const bool over = request.write().final() && reply.result() == txn::Reply::DONE;
         if (over) WakeWaiters(locks_, gate_.Unlock(request.write().owner().id()));
-        reply.set_wanted(writes && waited_ + kWantedFor > world_.Now());
+        reply.set_wanted(writes && TakeWanted());
         co_return reply;
       }
       if (reply.result() == txn::Reply::LATER) request.mutable_write()->set_at(reply.at());
@@ -368,9 +368,10 @@ runtime::Task<Result<txn::Reply>> RangeGroup::Answer(txn::Request request, Term 
     const bool locked = decision.reply.locked();
     const Instant patience =
         std::min(deadline, locked ? came + LockPatienceOf(request) : unlocked + kPatience);
-    if (!locked) {
-      waited_ = world_.Now();
-      const txn::Owner& owner = decision.reply.blocker();
+    const txn::Owner& owner = decision.reply.blocker();
+    // An owner that still has the key's lock is going to announce its commit, which ends the wait.
+    if (!locked && !gate_.IsLockedBy(decision.reply.keys(0), owner.id())) {
+      NoteIntentWait(request);
       if (std::exchange(hurried, owner.id().number()) != owner.id().number())
         scope_.Spawn(Hurry(owner));
     }
@@ -405,6 +406,21 @@ runtime::Task<void> RangeGroup::AwaitKey(const txn::Request* request, const Deci
                   request->lock().queue());
   const bool woken = co_await locks_.Wait(blocked->reply.keys(0), std::move(claim), until);
   if (woken) world_.metrics().counter(Metric::kWakeups, {"transactions"}).Add();
+}
+
+// A key that was waited for is likely to be hot. A scan may have met one of many writes by chance,
+// and frequent scans keep renewing their share.
+void RangeGroup::NoteIntentWait(const txn::Request& request) {
+  constexpr std::size_t kWantedByScan = 8;
+  const bool scans = request.has_read() && !txn::IsOneKey(request.read().span());
+  waited_ = world_.Now();
+  wanted_writes_ = scans ? kWantedByScan : SIZE_MAX;
+}
+
+bool RangeGroup::TakeWanted() {
+  if (wanted_writes_ == 0 || waited_ + kWantedFor <= world_.Now()) return false;
+  --wanted_writes_;
+  return true;
 }
 
 // If it is committed already, it only waits for others to go on together.

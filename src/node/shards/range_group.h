@@ -146,6 +146,9 @@ class RangeGroup final : public RangeReplica, public ModelGroup {
   /// Until nobody has asked for some time.
   std::shared_ptr<ranges::Changes> FollowChanges();
   runtime::Task<void> ForgetChanges();
+  void NoteIntentWait(const txn::Request& request);
+  /// Whether the next writer is to clean up at once, and not in a batch (Reply.wanted).
+  bool TakeWanted();
   /// Tells who coordinates a transaction that somebody waits for its intents.
   runtime::Task<void> Hurry(txn::Owner owner);
   /// What is not about keys: its bounds, and who leads it (range_bounds.cc).
@@ -205,6 +208,7 @@ class RangeGroup final : public RangeReplica, public ModelGroup {
   std::optional<txn::Request> split_off_locks_;
   runtime::Notification settled_;
   Instant waited_ = Instant::min();  // somebody, for another's intent
+  std::size_t wanted_writes_ = 0;    // so many more writers are told of that wait
   clock::HybridTime closed_;         // nobody writes by then any more, and what was written is here
   bool suspended_ = false;
   bool stopped_ = false;
