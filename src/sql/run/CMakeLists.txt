@@ -14,5 +14,5 @@ coterie_library(coterie_sql_run
           write/plain_remover.cc write/range_delete.cc write/sorted_entries.cc write/routing.cc write/row_changer.cc write/row_changes.cc write/storage_loader.cc
           write/table_loader.cc write/triggers.cc write/tsvector_trigger.cc
           index/amcheck.cc index/row_entries.cc index/stale_entries.cc index/value_records.cc row_version.cc
-          reached_tables.cc write/logged_inserts.cc
+          reached_tables.cc write/logged_inserts.cc scan/scan_prefetcher.cc
   DEPS coterie_sql_bind OpenSSL::Crypto)

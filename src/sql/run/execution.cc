@@ -8,6 +8,7 @@
 #include "sql/run/costly_calls.h"
 #include "sql/run/open_plan.h"
 #include "sql/run/routine.h"
+#include "sql/run/scan/scan_prefetcher.h"
 #include "sql/run/spill/value_set.h"
 #include "sql/state/search_settings.h"
 #include "sql/state/session_state.h"
@@ -229,7 +230,7 @@ void Execution::Remember(const Expr& subquery, const Frame& frame, const Datum& 
 }
 
 Task<SqlStatus> Execution::Filter(const std::vector<ExprPtr>* condition, const Frame* outer,
-                                  Batch* rows) {
+                                  Batch* rows, ScanPrefetcher* for_subqueries) {
   if (Count(rows->size())) COT_CO_TRY(co_await Rest());
   if (condition->empty()) co_return SqlStatus();
   std::size_t kept = 0;
@@ -237,6 +238,9 @@ Task<SqlStatus> Execution::Filter(const std::vector<ExprPtr>* condition, const F
   for (std::size_t i = 0; i < rows->size(); ++i) {
     const Frame frame{.row = &(*rows)[i], .outer = outer};
     if (!TryInTurn(*condition, frame, &holds)) {
+      std::optional<ScanPrefetcher::Scope> scope;
+      if (for_subqueries != nullptr)
+        scope.emplace(*for_subqueries, (*rows)[i], std::span(*rows).subspan(i + 1));
       COT_CO_TRY(co_await Compute(condition, frame, &holds));
     }
     if (holds[0].is_null() || !holds[0].boolean()) continue;

@@ -24,6 +24,7 @@ namespace coterie::sql {
 class AfterEvents;
 class Profile;
 class RowStore;
+class ScanPrefetcher;
 class SystemRowCache;
 class ValueSet;
 class Work;
@@ -91,7 +92,8 @@ class Execution {
   const Plan* locking_scan = nullptr;
   txn::LockMode scan_lock = txn::LockMode::kExclusive;
   SubqueryCache subqueries;
-  std::uint64_t sample_seed = 0;  ///< of TABLESAMPLE without REPEATABLE; 0: not drawn yet
+  ScanPrefetcher* prefetcher = nullptr;  ///< of the innermost ScanPrefetcher::Scope; null: none
+  std::uint64_t sample_seed = 0;         ///< of TABLESAMPLE without REPEATABLE; 0: not drawn yet
 
   /// Forgets what it has kept for all rows, so that it can be used with other parameters.
   void Reset();
@@ -108,9 +110,9 @@ class Execution {
   /// be a parameter, and stays as it is if the result is false. Requires: IsElementary.
   bool TryAssign(const Expr& expression, Datum* out);
   /// Leaves the rows for which the only condition holds, if there is one: NULL is no. `outer`: of
-  /// the queries around.
+  /// the queries around. `for_subqueries` batches the reads of its subqueries; null: none does.
   runtime::Task<SqlStatus> Filter(const std::vector<ExprPtr>* condition, const Frame* outer,
-                                  Batch* rows);
+                                  Batch* rows, ScanPrefetcher* for_subqueries = nullptr);
   /// Bytes of the long texts and arrays in the row that was computed last.
   std::size_t computed_bytes() const { return held; }
   /// Charges a row that is kept until the statement ends. Error: 53200.

@@ -7,6 +7,7 @@
 #include "sql/run/execution.h"
 #include "sql/run/open_plan.h"
 #include "sql/run/row_order.h"
+#include "sql/run/scan/scan_prefetcher.h"
 #include "sql/run/step_cursors.h"
 #include "sql/types/type.h"
 
@@ -72,7 +73,7 @@ class FilterCursor final : public Cursor {
     for (;;) {
       COT_CO_ASSIGN(Batch rows, co_await inner_->Next(want));
       if (rows.empty()) co_return rows;
-      COT_CO_TRY(co_await x_.Filter(&plan_.condition, outer_, &rows));
+      COT_CO_TRY(co_await x_.Filter(&plan_.condition, outer_, &rows, &prefetcher_));
       if (!rows.empty()) co_return rows;
     }
   }
@@ -82,6 +83,7 @@ class FilterCursor final : public Cursor {
   Execution& x_;
   const Frame* const outer_;
   const std::unique_ptr<Cursor> inner_;
+  ScanPrefetcher prefetcher_{x_};
 };
 
 /// Tests rows one by one, and only until it has as many as are wanted.
@@ -158,6 +160,8 @@ class ProjectCursor final : public Cursor {
       const Frame frame{.row = &row, .outer = outer_};
       Row& values = out.emplace_back();
       if (!x_.TryInTurn(plan_.targets, frame, &values)) {
+        const ScanPrefetcher::Scope scope(prefetcher_, row,
+                                          std::span(rows_).subspan(at_, count - out.size()));
         COT_CO_TRY(co_await x_.Compute(&plan_.targets, frame, &values));
       }
       if (x_.computed_bytes() > 0) COT_CO_TRY(memory_.Take(x_.computed_bytes()));
@@ -173,6 +177,7 @@ class ProjectCursor final : public Cursor {
   Memory memory_;  // of the last batch
   Batch rows_;
   std::size_t at_ = 0;
+  ScanPrefetcher prefetcher_{x_};
 };
 
 class ExtendCursor final : public Cursor {
@@ -198,6 +203,8 @@ class ExtendCursor final : public Cursor {
       Row& row = out.emplace_back(std::move(rows_[at_++]));
       const Frame frame{.row = &row, .outer = outer_};
       if (!x_.TryInTurn(plan_.values, frame, &values_)) {
+        const ScanPrefetcher::Scope scope(prefetcher_, row,
+                                          std::span(rows_).subspan(at_, count - out.size()));
         COT_CO_TRY(co_await x_.Compute(&plan_.values, frame, &values_));
       }
       if (x_.computed_bytes() > 0) COT_CO_TRY(memory_.Take(values_));
@@ -215,6 +222,7 @@ class ExtendCursor final : public Cursor {
   Batch rows_;
   std::size_t at_ = 0;
   Row values_;
+  ScanPrefetcher prefetcher_{x_};
 };
 
 /// Whether it matters when the value is computed.

@@ -16,20 +16,22 @@ using runtime::Task;
 
 namespace {
 
-/// Rows that a secondary index finds, or that are asked for by their keys.
+/// Rows that a secondary index finds, that are asked for by their keys, or that are prefetched.
 class IndexScanCursor final : public Cursor {
  public:
-  IndexScanCursor(const TableScan& plan, Execution& x, const Frame& frame)
+  IndexScanCursor(const TableScan& plan, Execution& x, const Frame& frame, bool prefetches)
       : plan_(plan),
         x_(x),
         frame_(frame),
         pages_(plan.limited, !plan.condition.empty() || !plan.entry_condition.empty()),
         reader_(plan, x, SpanReader::Mode::kScan),
-        fetcher_(plan, x, frame.outer, {}) {}
+        fetcher_(plan, x, frame.outer, {}),
+        prefetches_(prefetches) {}
 
   Task<SqlResult<Batch>> Next(std::size_t want) override {
     if (!std::exchange(begun_, true)) {
       COT_CO_ASSIGN(std::vector<KeySpan> spans, co_await SpansOf(&plan_, &x_, frame_));
+      if (prefetches_) COT_CO_TRY(co_await TakePrefetched(want, &spans));
       if (spans.size() == 1 && spans[0].single) {  // the commonest case needs no reader
         std::vector<std::string> keys = {spans[0].begin};
         COT_CO_ASSIGN(auto values, co_await x_.work.GetMany(std::move(keys), &x_.snapshot));
@@ -39,6 +41,7 @@ class IndexScanCursor final : public Cursor {
         for (KeySpan& span : spans) reader_.Add(std::move(span), /*tag=*/0);
       }
     }
+    if (stream_ != nullptr) co_return co_await stream_->Next(want);
     RowFetcher::Rows found;
     while (found.rows.empty() && !(fetcher_.done() && reader_.done())) {
       if (fetcher_.done()) {
@@ -52,6 +55,26 @@ class IndexScanCursor final : public Cursor {
   }
 
  private:
+  /// Leaves in `spans` what is still to be read.
+  Task<SqlStatus> TakePrefetched(std::size_t want, std::vector<KeySpan>* spans) {
+    std::optional<ScanPrefetcher::Page> page;
+    if (spans->size() == 1 && x_.prefetcher != nullptr) {
+      const std::size_t records = PageSizes(pages_).Next(want);
+      COT_CO_ASSIGN(page, co_await x_.prefetcher->Take(&plan_, frame_, spans->data(), records));
+    }
+    if (!page) {
+      stream_ = OpenStreamScan(plan_, x_, frame_);
+      if (stream_ != nullptr) spans->clear();
+      co_return SqlStatus();
+    }
+    KeySpan& span = spans->front();
+    if (!page->next.empty()) (plan_.reverse ? span.end : span.begin) = page->next;
+    span.single = false;
+    if (page->next.empty() || span.begin >= span.end) spans->clear();
+    fetcher_.Add(std::move(*page));
+    co_return SqlStatus();
+  }
+
   void AddOnlyRecord(std::string_view key, std::string value) {
     std::vector<FoundRecord> records(1);
     if (plan_.key_place >= 0 && !plan_.is_secondary())
@@ -66,6 +89,9 @@ class IndexScanCursor final : public Cursor {
   PageSizes pages_;
   SpanReader reader_;
   RowFetcher fetcher_;
+  const bool prefetches_;
+  std::unique_ptr<Cursor>
+      stream_;  // instead of those, for a span of the table that was not prefetched
   bool begun_ = false;
 };
 
@@ -96,8 +122,11 @@ class IndexUnionCursor final : public Cursor {
 
 std::unique_ptr<Cursor> OpenStep(const TableScan& plan, Execution& execution, const Frame& frame) {
   if (plan.inverted) return OpenInvertedScan(plan, execution, frame);
-  if (std::unique_ptr<Cursor> stream = OpenStreamScan(plan, execution, frame)) return stream;
-  return std::make_unique<IndexScanCursor>(plan, execution, frame);
+  const bool prefetches = ScanPrefetcher::Admits(plan, execution, frame);
+  if (!prefetches) {
+    if (std::unique_ptr<Cursor> stream = OpenStreamScan(plan, execution, frame)) return stream;
+  }
+  return std::make_unique<IndexScanCursor>(plan, execution, frame, prefetches);
 }
 
 std::unique_ptr<Cursor> OpenStep(const IndexUnion& plan, Execution& execution, const Frame& frame) {

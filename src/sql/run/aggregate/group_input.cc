@@ -7,6 +7,7 @@
 #include "sql/run/open_plan.h"
 #include "sql/run/profile.h"
 #include "sql/run/scan/append.h"
+#include "sql/run/scan/scan_prefetcher.h"
 
 namespace coterie::sql {
 
@@ -36,7 +37,8 @@ GroupInput::GroupInput(const Group& plan, Execution& x, const Frame& frame)
     return;
   }
   scan_ = dynamic_cast<const TableScan*>(plan.inner.get());
-  if (scan_ == nullptr || !TableStream::Takes(*scan_)) {
+  if (scan_ == nullptr || !TableStream::Takes(*scan_) || HasRepeatedSubquery(scan_->condition) ||
+      ScanPrefetcher::Admits(*scan_, x, frame)) {
     inner_ = OpenPlan(*plan.inner, x, frame);
     return;
   }

@@ -8,6 +8,7 @@
 #include "sql/run/input_demand.h"
 #include "sql/run/join/lookup_join.h"
 #include "sql/run/open_plan.h"
+#include "sql/run/scan/scan_prefetcher.h"
 #include "sql/run/step_cursors.h"
 
 namespace coterie::sql {
@@ -34,8 +35,10 @@ class LoopCursor final : public Cursor {
         }
         if (x_.Count(1)) COT_CO_TRY(co_await x_.Rest());
         matched_ = false;
-        right_ = OpenPlan(*plan_.right, x_, Frame{.row = &rows_[at_], .outer = outer_});
       }
+      const ScanPrefetcher::Scope scope(prefetcher_, rows_[at_], std::span(rows_).subspan(at_ + 1));
+      if (right_ == nullptr)
+        right_ = OpenPlan(*plan_.right, x_, Frame{.row = &rows_[at_], .outer = outer_});
       COT_CO_ASSIGN(Batch found, co_await right_->Next(want - out.size()));
       if (found.empty()) {
         right_.reset();
@@ -62,6 +65,7 @@ class LoopCursor final : public Cursor {
   const std::unique_ptr<Cursor> left_;
   Batch rows_;
   std::size_t at_ = 0;
+  ScanPrefetcher prefetcher_{x_};
   std::unique_ptr<Cursor> right_;
   bool matched_ = false;
 };
@@ -83,6 +87,7 @@ class SemiLoopCursor final : public Cursor {
       }
       if (x_.Count(1)) COT_CO_TRY(co_await x_.Rest());
       Row& row = rows_[at_++];
+      const ScanPrefetcher::Scope scope(prefetcher_, row, std::span(rows_).subspan(at_));
       COT_CO_ASSIGN(const bool matches, co_await HasMatch(&row));
       const bool stays = matches == (plan_.kind == JoinKind::kSemi);
       if (stays) out.push_back(std::move(row));
@@ -117,6 +122,7 @@ class SemiLoopCursor final : public Cursor {
   Batch rows_;
   std::size_t at_ = 0;
   Row holds_;
+  ScanPrefetcher prefetcher_{x_};
 };
 
 }  // namespace

@@ -6,6 +6,7 @@
 #include "sql/catalog/layout.h"
 #include "sql/run/large_rows.h"
 #include "sql/run/row_version.h"
+#include "sql/scoped_assign.h"
 #include "sql/state/work.h"
 #include "sql/types/stored_row.h"
 
@@ -44,6 +45,11 @@ void RowFetcher::Add(std::vector<FoundRecord> records, std::string_view last_cer
   row_tag_ = matched_tag_ = SpanReader::kNoTag;
 }
 
+void RowFetcher::Add(ScanPrefetcher::Page page) {
+  Add(std::move(page.records));
+  if (page.has_rows) records_.swap(entries_);
+}
+
 std::size_t RowFetcher::next_tag() const {
   if (next_record_ < records_.size()) return records_[next_record_].tag;
   return next_entry_ < entries_.size() ? entries_[next_entry_].tag : SpanReader::kNoTag;
@@ -76,14 +82,12 @@ Task<SqlStatus> RowFetcher::Next(std::span<const Row> bases, Rows* out) {
       if (!passed()) continue;
     }
     if (!plan_.condition.empty()) {
-      if (!TryTest(plan_.condition))
-        COT_CO_TRY(co_await x_.Compute(&plan_.condition, frame(), &holds_));
+      if (!TryTest(plan_.condition)) COT_CO_TRY(co_await Test(&plan_.condition, bases));
       if (!passed()) continue;
     }
     ++out->scanned;
     if (join_.condition != nullptr && !join_.condition->empty()) {
-      if (!TryTest(*join_.condition))
-        COT_CO_TRY(co_await x_.Compute(join_.condition, frame(), &holds_));
+      if (!TryTest(*join_.condition)) COT_CO_TRY(co_await Test(join_.condition, bases));
       if (!passed()) continue;
     }
     if (join_.condition != nullptr) out->tags.push_back(record.tag);
@@ -94,6 +98,8 @@ Task<SqlStatus> RowFetcher::Next(std::span<const Row> bases, Rows* out) {
       row_tag_ = SpanReader::kNoTag;
     }
   }
+  following_.clear();
+  following_end_ = 0;
   if (x_.Count(next_record_ - first + 1)) COT_CO_TRY(co_await x_.Rest());
   co_return SqlStatus();
 }
@@ -211,6 +217,30 @@ SqlStatus RowFetcher::DecodeRow(const FoundRecord& record) {
     COT_ASSIGN(row_[static_cast<std::size_t>(plan_.version_place)],
                VersionOfRow(table, record.value));
   }
+  return {};
+}
+
+Task<SqlStatus> RowFetcher::Test(const Condition* condition, std::span<const Row> bases) {
+  if (!HasRepeatedSubquery(*condition)) co_return co_await x_.Compute(condition, frame(), &holds_);
+  if (next_record_ > following_end_) COT_CO_TRY(DecodeFollowing(bases));
+  const ScanPrefetcher::Scope scope(prefetcher_, row_,
+                                    std::span(following_).last(following_end_ - next_record_));
+  co_return co_await x_.Compute(condition, frame(), &holds_);
+}
+
+SqlStatus RowFetcher::DecodeFollowing(std::span<const Row> bases) {
+  constexpr std::size_t kBytesMax = 128U << 10;
+  const ScopedAssign<Row> current(row_, {});
+  following_.clear();
+  std::size_t bytes = 0;
+  for (const FoundRecord& record : std::span(records_).subspan(next_record_)) {
+    bytes += record.value.size();
+    if (bytes > kBytesMax || (!plan_.covered && IsLargeRow(record.value))) break;
+    row_ = bases[record.tag];
+    COT_TRY(plan_.covered ? DecodeIndexEntry(record.value) : DecodeRow(record));
+    following_.push_back(std::exchange(row_, {}));
+  }
+  following_end_ = next_record_ + following_.size();
   return {};
 }
 

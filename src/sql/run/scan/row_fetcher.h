@@ -9,6 +9,7 @@
 #include <vector>
 
 #include "sql/run/index/stale_entries.h"
+#include "sql/run/scan/scan_prefetcher.h"
 #include "sql/run/scan/span_reader.h"
 
 namespace coterie::sql {
@@ -34,6 +35,8 @@ class RowFetcher {
   /// `last_certain`: of the entries of an inverted index, those up to this row's key need no
   /// recheck. Requires: done().
   void Add(std::vector<FoundRecord> records, std::string_view last_certain = {});
+  /// The same with what has been prefetched.
+  void Add(ScanPrefetcher::Page page);
   /// The tags of later records stand for other rows than before.
   void ForgetTags() { stale_filter_.reset(); }
   bool done() const { return next_tag() == SpanReader::kNoTag; }
@@ -56,6 +59,9 @@ class RowFetcher {
   SqlStatus DecodeRow(const FoundRecord& record);
   /// Tests row_, if that can be done at once. False: await Compute into holds_.
   bool TryTest(const Condition& condition);
+  /// Tests row_ into holds_, and batches the reads of subqueries with those for the next records.
+  runtime::Task<SqlStatus> Test(const Condition* condition, std::span<const Row> bases);
+  SqlStatus DecodeFollowing(std::span<const Row> bases);
   bool passed() const { return !holds_[0].is_null() && holds_[0].boolean(); }
   Frame frame() const { return {.row = &row_, .outer = outer_}; }
 
@@ -73,6 +79,9 @@ class RowFetcher {
   std::size_t row_tag_ = SpanReader::kNoTag;
   std::size_t matched_tag_ = SpanReader::kNoTag;
   Row holds_;
+  ScanPrefetcher prefetcher_{x_};
+  Batch following_;  // for prefetcher_: the rows of the records before following_end_
+  std::size_t following_end_ = 0;
   std::optional<StaleEntryFilter> stale_filter_;
   std::vector<std::size_t> entry_numbers_;  // of records_ in entries_, if the scan has a stale_rule
   // Of a join: the rows that were fetched, by their keys.
