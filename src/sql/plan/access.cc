@@ -234,8 +234,10 @@ std::optional<Path> ChooseAccess(const ScanRequest& request, Estimator& estimato
   }
   if (auto several = indexing::CheaperUnion(context, shapes, conditions, *best)) return several;
   Path path{.rows = std::max(best->rows, 1.0), .cost = best->cost, .sorted = best->order.sorted};
-  indexing::SetBuilder(request,
-                       {indexing::DraftScan(request, request.conditions, std::move(*best))}, &path);
+  auto draft = indexing::DraftScan(request, request.conditions, std::move(*best));
+  if (draft->index == nullptr && options.indexscan)
+    indexing::BoundByTidRange(context, conditions, draft.get());
+  indexing::SetBuilder(request, {std::move(draft)}, &path);
   return path;
 }
 

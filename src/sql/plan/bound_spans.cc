@@ -158,11 +158,34 @@ std::vector<KeySpan> SpansOfTids(const TableScan& plan, const Row& values) {
   return spans;
 }
 
+/// Ctids compare as bytes, and so in the order of their rows' keys.
+std::vector<KeySpan> SpanOfTidRange(const TableScan& plan, const Row& values) {
+  const std::string& prefix = plan.table->prefix;
+  KeySpan span{.begin = prefix, .end = PrefixEnd(prefix)};
+  for (const KeyTest& test : plan.bounds.boxes[0]) {
+    if (values[test.value].is_null()) return {};
+    const std::string_view tid = values[test.value].text();
+    const Comparison sign = test.comparison;
+    std::string border = tid < kFirstTid ? prefix : PrefixEnd(prefix);
+    if (tid.starts_with(kFirstTid)) {
+      border.assign(prefix).append(tid.substr(kFirstTid.size()));
+      if (sign == Comparison::kGreater || sign == Comparison::kLessEqual) border.push_back('\0');
+    }
+    if (sign == Comparison::kGreater || sign == Comparison::kGreaterEqual) {
+      span.begin = std::max(span.begin, border);
+    } else {
+      span.end = std::min(span.end, border);
+    }
+  }
+  if (span.begin >= span.end) return {};
+  return {std::move(span)};
+}
+
 }  // namespace
 
 std::vector<KeySpan> SpansOfBounds(const TableScan& plan, const Row& values,
                                    std::string_view zone) {
-  if (plan.by_tid) return SpansOfTids(plan, values);
+  if (plan.by_tid) return plan.unique ? SpansOfTids(plan, values) : SpanOfTidRange(plan, values);
   SpanCollector out(plan, values, zone);
   if (plan.bounds.empty()) out.AddBox({});
   for (const Bounds::Box& box : plan.bounds.boxes) out.AddBox(box);

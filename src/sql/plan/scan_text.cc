@@ -50,6 +50,7 @@ std::string TextOfBounds(const TableScan& scan) {
 std::string TableScan::Title() const {
   std::string relation = table->name();
   if (!alias.empty() && alias != relation) relation += " " + alias;
+  if (by_tid && !unique) return "Tid Range Scan on " + relation;
   if (index == nullptr) return (by_tid ? "Tid Scan on " : "Seq Scan on ") + relation;
   return fmt::format("{}{} using {} on {}", covered ? "Index Only Scan" : "Index Scan",
                      reverse ? " Backward" : "", index->name(), relation);

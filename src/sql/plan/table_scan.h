@@ -99,7 +99,8 @@ struct TableScan final : PlanStep<StepKind::kTableScan> {
   std::optional<InvertedSearch> inverted{};  ///< instead of the boxes of `bounds`
   bool unique = false;  ///< the bounds name whole keys, each of one row at most
   /// Each box is one test, whose value is a ctid or an array of them. In an array of records,
-  /// KeyTest::part is the ctid's field. There is no `index`.
+  /// KeyTest::part is the ctid's field. There is no `index`. Unless it is `unique`, the only box
+  /// has the ends of a range instead.
   bool by_tid = false;
   bool covered = false;  ///< all that is looked at is in the index
   /// Whether a step above relies on the order of its rows, or may stop before their end.

@@ -118,4 +118,21 @@ std::shared_ptr<TableScan> DraftTidScan(const AccessContext& context,
   return scan;
 }
 
+void BoundByTidRange(const AccessContext& context, const TableConditions& conditions,
+                     TableScan* scan) {
+  Bounds::Box box;
+  for (const Restriction& one : conditions.restrictions) {
+    if (one.shape != Restriction::Shape::kTest || one.test.kind != KeyTest::Kind::kCompare ||
+        one.test.comparison == Comparison::kEqual || one.test.comparison == Comparison::kNotEqual ||
+        !IsTidOfScan(*one.subject, context.request.scan)) {
+      continue;
+    }
+    box.push_back({.comparison = one.test.comparison, .value = scan->bounds.values.size()});
+    scan->bounds.values.push_back(one.value);
+  }
+  if (box.empty()) return;
+  scan->bounds.boxes = {std::move(box)};
+  scan->by_tid = true;
+}
+
 }  // namespace coterie::sql::indexing

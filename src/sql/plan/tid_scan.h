@@ -11,4 +11,9 @@ namespace coterie::sql::indexing {
 std::shared_ptr<TableScan> DraftTidScan(const AccessContext& context,
                                         const TableConditions& conditions);
 
+/// Bounds a sequential scan by the conditions that compare its ctid with <, <=, > or >=. It still
+/// tests them.
+void BoundByTidRange(const AccessContext& context, const TableConditions& conditions,
+                     TableScan* scan);
+
 }  // namespace coterie::sql::indexing

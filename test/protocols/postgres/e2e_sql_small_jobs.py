@@ -187,6 +187,32 @@ def a_ctid_leads_to_its_row():
         compare_lookups(pair, (BY_CTID[-1], joined), "partitioned")
 
 
+def a_range_of_ctids_reads_its_rows():
+    with servers() as pair:
+        for key in KEYS:
+            pair.prepare(f"DROP TABLE IF EXISTS t; CREATE TABLE t (id int, n numeric(9, 2), s char(40){key}); INSERT INTO t {SERIES}")
+            with reading(pair, f"ranges of blocks ({key})", ROWS, ROWS):
+                ranges = (f"SELECT id FROM t WHERE ctid >= '({block},0)' AND ctid < '({block + 9},0)'" for block in range(0, 90, 9))
+                pair.prepare(" UNION ALL ".join(ranges) + " ORDER BY 1")
+            tids = [row[0] for row in answer(pair.ours, "SELECT ctid FROM t ORDER BY ctid")[2]]
+            low, high = tids[10], tids[-10]
+            for condition, wanted in (
+                (f"ctid < '{low}'", tids[:10]), (f"'{low}' >= ctid", tids[:11]), (f"ctid > '{high}'", tids[-9:]),
+                (f"ctid >= '{high}' AND ctid > '(0,1)' AND ctid < '(0,2)'", tids[-10:]),
+                (f"ctid BETWEEN '{low}' AND '{tids[20]}'", tids[10:21]), (f"ctid BETWEEN '{high}' AND '{low}'", []),
+                (f"ctid >= '{high.removesuffix(',0)')}{'00' * 70000},0)'", tids[-9:]),
+                ("ctid <= '(0,1)'", []), ("ctid < '(0,0)'", []), ("ctid > (SELECT NULL::tid)", []),
+            ):
+                with reading(pair, f"{condition[:80]} ({key})", len(wanted), len(wanted)):
+                    got = answer(pair.ours, f"SELECT ctid FROM t WHERE {condition} ORDER BY ctid")
+                deleted = answer(pair.ours, f"BEGIN; DELETE FROM t WHERE {condition} RETURNING ctid")
+                answer(pair.ours, "ROLLBACK")
+                claim(got[2] == sorted(deleted[2]) == [(tid,) for tid in wanted], f"{condition[:80]} finds its rows", got, deleted)
+            pair.prepare("DELETE FROM t WHERE id > 60",
+                         "SELECT (SELECT count(*) FROM t b WHERE b.ctid < a.ctid) FROM t a ORDER BY 1",
+                         "SELECT count(*) FROM t a JOIN t b ON a.ctid <= b.ctid")
+
+
 TEXT, MOMENT, SPAN = "'Ab' || g || ' '", "timestamp '2024-01-01' + g * interval '1.2345 s'", "g * interval '13 mon 1 day 61.2345 s'"
 # The values, and types of which each follows the one before without a read.
 WIDENINGS = (
@@ -250,4 +276,5 @@ def widening_reads_no_row():
 
 if __name__ == "__main__":
     run_beside_postgres()
-    main(cursors_read_what_is_fetched, windows_read_what_they_look_at, frames_cross_batches, a_ctid_leads_to_its_row, widening_reads_no_row)
+    main(cursors_read_what_is_fetched, windows_read_what_they_look_at, frames_cross_batches, a_ctid_leads_to_its_row,
+         a_range_of_ctids_reads_its_rows, widening_reads_no_row)
