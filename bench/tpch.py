@@ -172,8 +172,8 @@ def measure(server: str, scale: str, home: Path, options: argparse.Namespace) ->
     with running(system) as cursor:
         if not loaded.exists():
             load(cursor, generate(options.downloads, scale))
+            cursor.execute("VACUUM ANALYZE" if server == "postgresql" else "ANALYZE")
             loaded.touch()
-        cursor.execute("VACUUM ANALYZE" if server == "postgresql" else "ANALYZE")
         settle(system)
         cursor.execute(f"SET statement_timeout = '{options.timeout}s'; SELECT pg_backend_pid()")
         pid = int(cursor.fetchone()[0]) if server == "postgresql" else system.pids[0]
