@@ -19,11 +19,14 @@ constexpr std::size_t kMarksMax = 1024;
 
 Result<bool> Store::PrepareSplit(const txn::Split& split) {
   COT_ASSERT(engine_ != nullptr && Has(split.at()));
-  if (!right_ || right_->begin() != split.at()) {
+  if (!right_ || !right_->IsOf(split)) {
+    // On a lagging replica the map names a later split, and the two would discard each other's
+    // copy.
+    if (applies_split_) return false;
     right_.reset();
     COT_ASSIGN(auto engine, neighbours_.new_engine(split));
     if (engine == nullptr) return true;
-    right_ = std::make_unique<RightSide>(*stored_, std::move(engine), split.at());
+    right_ = std::make_unique<RightSide>(*stored_, std::move(engine), split);
   }
   return right_->CopySome(records_max_);
 }
@@ -48,6 +51,7 @@ Result<Store::Answers> Store::ApplySplit(const Command& command, const txn::Requ
     reply.set_result(txn::Reply::CHANGED);
   } else {
     COT_ASSIGN(const bool copied, PrepareSplit(split));
+    applies_split_ = !copied;
     if (!copied) return Answers();
     meta.set_map(split.map());
     if (const std::unique_ptr<RightSide> right = std::exchange(right_, nullptr)) {

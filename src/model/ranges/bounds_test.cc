@@ -178,6 +178,64 @@ TEST(RangeBounds, ASplitAndAMergeLoseNothing) {
   }
 }
 
+/// A shard of the keys before "t", with the engines that its splits create.
+class RepeatedBorder : public ::testing::Test {
+ protected:
+  RepeatedBorder() {
+    const auto new_engine = [this](const txn::Split& split) -> std::unique_ptr<storage::Engine> {
+      std::shared_ptr<MapEngine>& engine = created[split.shard()];
+      if (engine != nullptr && engine->content().contains(std::string(kMetaRecord))) return nullptr;
+      engine = std::make_shared<MapEngine>();
+      return std::make_unique<storage::SharedEngine>(engine);
+    };
+    left.store.SetNeighbours({.new_engine = new_engine, .complete = {}, .moved = {}});
+  }
+  /// The shard's number is also the version of the map.
+  static Request SplitInto(std::uint64_t shard, const std::string& at = "n") {
+    Request request;
+    request.mutable_split()->set_at(at);
+    request.mutable_split()->set_shard(shard);
+    request.mutable_split()->set_map(shard);
+    return request;
+  }
+  /// Freezes the shard, and returns its first page.
+  Request PageOf(std::uint64_t shard) {
+    Shard right(*created.at(shard));
+    Request request;
+    request.mutable_freeze()->set_map(shard + 1);
+    right.Apply(request);
+    *request.mutable_absorb() = right.store.PageBehind("").value().value();
+    return request;
+  }
+
+  MapEngine left_engine;
+  std::map<std::uint64_t, std::shared_ptr<MapEngine>> created;
+  Shard left{left_engine, "t"};
+};
+
+TEST_F(RepeatedBorder, AReplayedSplitDoesNotCompleteALaterShard) {
+  left.Put("oscar", "old");
+  ASSERT_TRUE(left.store.PrepareSplit(SplitInto(20).split()).value());
+  left.Apply(SplitInto(10));
+  ASSERT_FALSE(created.at(20)->content().contains(std::string(kMetaRecord)));
+  left.Apply(PageOf(10));
+  left.Put("oscar", "new");
+  left.Apply(SplitInto(20));
+  EXPECT_EQ(Shard(*created.at(20)).All().at("oscar"), "new");
+}
+
+TEST_F(RepeatedBorder, PreparingALaterSplitDoesNotRestartAReplayedOne) {
+  for (std::uint64_t n = 0; n < 100; ++n) left.Put(KeyAt(n), "v");
+  const std::string bytes = SplitInto(10, "b").SerializeAsString();
+  const Store::Command command{left.store.applied() + 1, Term(1), bytes, true};
+  for (int turn = 0; left.store.Apply({&command, 1}, command.index, Term(1)).value().empty();
+       ++turn) {
+    ASSERT_LT(turn, 10);
+    ASSERT_FALSE(left.store.PrepareSplit(SplitInto(20, "a").split()).value());
+  }
+  EXPECT_EQ(Shard(*created.at(10)).All().size(), 100U);
+}
+
 // Its garbage is here before the versions that it is about: these go all the same.
 TEST(RangeBounds, AMergePurgesWhatComesWithIt) {
   MapEngine engine;

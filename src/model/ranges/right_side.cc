@@ -26,10 +26,11 @@ std::uint64_t BytesOf(std::string_view record, std::string_view value) {
 }  // namespace
 
 RightSide::RightSide(const storage::Engine& from, std::unique_ptr<storage::Engine> to,
-                     std::string begin)
+                     const txn::Split& split)
     : from_(from),
       to_(std::move(to)),
-      begin_(std::move(begin)),
+      shard_(split.shard()),
+      begin_(split.at()),
       spans_(layout::SpansBehind(begin_)),
       next_(spans_.front().begin) {}
 

@@ -19,9 +19,13 @@ namespace coterie::ranges {
 class RightSide {
  public:
   /// `from` outlives it; `to` is empty.
-  RightSide(const storage::Engine& from, std::unique_ptr<storage::Engine> to, std::string begin);
+  RightSide(const storage::Engine& from, std::unique_ptr<storage::Engine> to,
+            const txn::Split& split);
 
-  const std::string& begin() const { return begin_; }
+  /// The key does not identify a split: after a merge, the next split there creates another shard.
+  bool IsOf(const txn::Split& split) const {
+    return split.shard() == shard_ && split.at() == begin_;
+  }
   /// Copies on, for about so many records. True: all is there. Errors: those of the engines.
   Result<bool> CopySome(std::size_t records_max);
   /// Whether CopySome can do nothing until a file is written.
@@ -43,6 +47,7 @@ class RightSide {
 
   const storage::Engine& from_;
   const std::unique_ptr<storage::Engine> to_;
+  const std::uint64_t shard_;
   const std::string begin_;
   const std::vector<layout::Span> spans_;
   std::size_t span_ = 0;

@@ -36,6 +36,7 @@ Status Store::Load(storage::Engine& engine) {
   view_.Attach(*stored_, meta_);
   engine_ = &view_;
   right_.reset();  // it was a copy of another engine
+  applies_split_ = false;
   ingesting_.reset();
   converted_.reset();
   only_ingested_ = false;

@@ -215,6 +215,7 @@ class Store final : public model::StateMachine {
   /// The handover that belongs to the split `command`, which has just been applied.
   std::optional<txn::Request> TakeHandoverOf(const txn::Request& command);
   /// Copies what `split` will cut off, for one turn. True: the split will have nothing to copy.
+  /// It does nothing while another split is being applied.
   Result<bool> PrepareSplit(const txn::Split& split);
   /// How far that has come, as bytes() counts.
   std::uint64_t split_bytes() const { return right_ ? right_->bytes() : 0; }
@@ -320,6 +321,7 @@ class Store final : public model::StateMachine {
   std::unordered_set<std::size_t> searched_;
   txn::ShardMeta meta_;
   std::unique_ptr<RightSide> right_;  // null: no split is being prepared
+  bool applies_split_ = false;        // the next command waits for `right_`
   std::optional<PendingIngest> ingesting_;
   std::shared_ptr<ConvertedFile> converted_;  // null: none is being collected
   bool only_ingested_ = false;                // since the engine was last flushed for an Ingest
