@@ -9,6 +9,7 @@
 
 #include "base/random.h"
 #include "model/kv/test_support.h"
+#include "model/ranges/gate.h"
 #include "model/ranges/layout.h"
 #include "model/ranges/load.h"
 #include "model/ranges/store.h"
@@ -234,6 +235,35 @@ TEST_F(RepeatedBorder, PreparingALaterSplitDoesNotRestartAReplayedOne) {
     ASSERT_FALSE(left.store.PrepareSplit(SplitInto(20, "a").split()).value());
   }
   EXPECT_EQ(Shard(*created.at(10)).All().size(), 100U);
+}
+
+TEST_F(RepeatedBorder, APageOfAFinishedMergeIsRefused) {
+  using Do = Gate::Decision::Do;
+  left.Put("oscar", "intent", /*final=*/false);
+  left.Apply(SplitInto(10));
+  const Request page = PageOf(10);
+  Request first_of_many = page;
+  first_of_many.mutable_absorb()->clear_last();
+  Gate gate(left.store);
+  const auto decide = [&](const Request& request) {
+    return gate.Decide(request, HybridTime(left.now)).value();
+  };
+  const Gate::Decision original = decide(page);
+  EXPECT_EQ(decide(page).what, Do::kWait);
+  ASSERT_EQ(left.Apply(original.command).result(), Reply::DONE);
+  gate.Settle(original.write);
+  EXPECT_EQ(decide(page).reply.result(), Reply::CHANGED);
+  EXPECT_EQ(decide(first_of_many).reply.result(), Reply::CHANGED);
+  left.Apply(SplitInto(20));
+  EXPECT_EQ(decide(page).reply.result(), Reply::CHANGED);
+  EXPECT_EQ(decide(PageOf(20)).what, Do::kPropose);
+}
+
+TEST_F(RepeatedBorder, ASplitIsNotRepeatedAfterItsMerge) {
+  left.Apply(SplitInto(10));
+  left.Apply(PageOf(10));
+  EXPECT_FALSE(left.store.CanSplit(SplitInto(10).split()));
+  EXPECT_TRUE(left.store.CanSplit(SplitInto(20).split()));
 }
 
 // Its garbage is here before the versions that it is about: these go all the same.

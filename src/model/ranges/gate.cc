@@ -24,6 +24,7 @@ void Gate::Lead(HybridTime now) {
   locks_.Clear();
   pending_ = {};
   finals_.clear();
+  absorbing_ = 0;
   closing_ = 0;
 }
 
@@ -149,6 +150,8 @@ Result<Gate::Decision> Gate::Decide(const txn::Request& request, HybridTime now)
       return Decide(request.prove());
     case txn::Request::kClose:
       return Decide(request.close());
+    case txn::Request::kAbsorb:
+      return Decide(request.absorb(), now);
     case txn::Request::kUnlock: {
       Decision decision{.what = Do::kAnswer, .released = Unlock(request.unlock())};
       decision.reply.set_next(store_.end());
@@ -551,6 +554,24 @@ Gate::Decision Gate::Decide(const txn::Close& close) {
   return decision;
 }
 
+// A merge is retried after a timeout or a change of leaders, though it may have ended. Its pages
+// would then overwrite live intents and records, or take back keys that were split off again.
+Gate::Decision Gate::Decide(const txn::Absorb& page, HybridTime now) {
+  if (closed() || absorbing_ != 0) return {.what = Do::kWait};
+  const auto is_beyond_end = [this](const txn::Item& record) {
+    return layout::IsBehind(record.key(), store_.end());
+  };
+  const bool is_outdated =
+      page.has_last() && (page.last().begin() != store_.end() || page.last().map() < store_.map());
+  if (is_outdated || !std::ranges::all_of(page.records(), is_beyond_end))
+    return Refused(txn::Reply::CHANGED);
+  absorbing_ = next_write_++;
+  Decision decision{.what = Do::kPropose, .write = absorbing_};
+  decision.command.set_clock(now.value);
+  *decision.command.mutable_absorb() = page;
+  return decision;
+}
+
 std::vector<std::string> Gate::Unlock(const txn::Unlock& unlock) {
   if (unlock.committed_at() != 0) commits_.Add(unlock.id(), unlock.committed_at());
   if (unlock.epoch() != 0) locks_.CancelBefore(unlock.id(), unlock.epoch());
@@ -588,6 +609,7 @@ void Gate::Settle(std::uint64_t write) {
   pending_.Remove(write);
   finals_.erase(write);
   if (write == closing_) closing_ = 0;
+  if (write == absorbing_) absorbing_ = 0;
 }
 
 }  // namespace coterie::ranges

@@ -99,6 +99,7 @@ class Gate {
   Result<Decision> Decide(const txn::Check& check);
   Result<Decision> Decide(const txn::Prove& prove);
   Decision Decide(const txn::Close& close);
+  Decision Decide(const txn::Absorb& page, HybridTime now);
   /// All keys of a span go at once.
   Result<Decision> DecideRemoval(txn::Write write, const txn::Span& span, HybridTime now);
   /// The lock has been held without a break, and its key is as it was.
@@ -185,6 +186,7 @@ class Gate {
   std::uint64_t next_write_ = 1;
   std::uint64_t closing_ = 0;  // the write that takes the keys from closed_from_ on away; 0: none
   std::string closed_from_;
+  std::uint64_t absorbing_ = 0;  // the write of a merge's page; 0: none
 };
 
 }  // namespace coterie::ranges

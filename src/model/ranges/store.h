@@ -214,6 +214,10 @@ class Store final : public model::StateMachine {
   const std::optional<Handover>& handover() const { return handover_; }
   /// The handover that belongs to the split `command`, which has just been applied.
   std::optional<txn::Request> TakeHandoverOf(const txn::Request& command);
+  /// False also if the split is from an outdated cluster map: its shard may be merged away by now.
+  bool CanSplit(const txn::Split& split) const {
+    return !frozen() && Has(split.at()) && split.map() >= map();
+  }
   /// Copies what `split` will cut off, for one turn. True: the split will have nothing to copy.
   /// It does nothing while another split is being applied.
   Result<bool> PrepareSplit(const txn::Split& split);

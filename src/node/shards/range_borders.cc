@@ -182,6 +182,7 @@ runtime::Task<Status> RangeBorders::TakeIn(Place place) {
     ask.mutable_page()->set_after(after);
     COT_CO_ASSIGN(txn::Reply page, co_await AskShard(place.right, std::move(ask)));
     txn::Request request;
+    request.set_passed(true);  // a later leader makes its own copy
     txn::Absorb& absorb = *request.mutable_absorb();
     absorb = std::move(*page.mutable_absorbed());
     absorb.set_attempt(attempt);

@@ -17,7 +17,7 @@ constexpr Duration kTransferWithin = 2s;  // requests wait meanwhile
 }  // namespace
 
 Result<bool> RangeGroup::PrepareSplit(const txn::Split& split) {
-  if (store_.frozen() || !store_.Has(split.at())) return Fail(ErrorCode::kStaleEpoch, "a split");
+  if (!store_.CanSplit(split)) return Fail(ErrorCode::kStaleEpoch, "a split");
   auto copied = store_.PrepareSplit(split);
   if (!copied) replica().OnDamage(copied.error());
   return copied;
@@ -58,6 +58,7 @@ runtime::Task<Result<txn::Reply>> RangeGroup::Govern(txn::Request request, Term 
     co_return txn::Reply();
   }
   if (request.has_split()) {
+    if (!store_.CanSplit(request.split())) co_return Fail(ErrorCode::kStaleEpoch, "a split");
     // The replicas that will have the right side's first state are its first voters.
     if (!replica().ConfigurationSettled()) co_return Fail(ErrorCode::kOverloaded, "members change");
     request.mutable_split()->clear_voters();

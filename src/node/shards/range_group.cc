@@ -52,7 +52,7 @@ bool NeedsBarrier(const txn::Request& request) {
 /// Whether it needs the state and the locks that earlier leaders have left.
 bool NeedsCatchUp(const txn::Request& request) {
   return request.has_write() || request.has_unlock() || request.has_lock() ||
-         request.has_ingest() || request.has_delete_span();
+         request.has_ingest() || request.has_delete_span() || request.has_absorb();
 }
 
 /// When what it reads was, or is to stay, so.

@@ -69,7 +69,9 @@ runtime::Task<Result<std::string>> RaftGroups::OnAskBeforeSplit(ShardId shard, s
   txn::Request request;
   if (!request.ParseFromString(body)) co_return Fail(ErrorCode::kMalformed, "range request");
   RangeGroup* const left = BeforeSplit(shard);
-  if (left == nullptr) co_return Fail(ErrorCode::kNotReplica);
+  // The requests of a merge name no key, so the left shard would take them for its own.
+  const bool merges = request.has_freeze() || request.has_page() || request.has_absorb();
+  if (left == nullptr || merges) co_return Fail(ErrorCode::kNotReplica);
   COT_CO_ASSIGN(const txn::Reply reply, co_await left->Ask(std::move(request), deadline));
   co_return reply.SerializeAsString();
 }
