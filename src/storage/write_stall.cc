@@ -8,6 +8,7 @@
 
 #include "runtime/reactor_local.h"
 #include "runtime/sync.h"
+#include "storage/adding_file.h"
 
 namespace coterie::storage {
 
@@ -84,6 +85,11 @@ bool WritesMayBlock(const runtime::World& world) {
   const auto* const all = EnginePressure::Shared::Of(world);
   return all != nullptr && !all->blocks_from.empty() &&
          *all->blocks_from.begin() <= all->world.Now();
+}
+
+bool IsAddingFile(const runtime::World& world) {
+  const auto* const all = EnginePressure::Shared::Of(world);
+  return all != nullptr && !all->blocks_from.empty();
 }
 
 bool WritersMustWait(const runtime::World& world) {

@@ -179,6 +179,14 @@ Result<std::size_t> Store::ConvertByFile(std::size_t records_max, std::size_t fi
   return records;
 }
 
+Status Store::AbandonConvertedFile() {
+  converted_.reset();
+  if (!ingests_conversion()) return Ok();
+  COT_TRY(FinishIngest());
+  ingesting_.reset();
+  return Ok();
+}
+
 bool Store::TakeEndedRuns(std::uint64_t bytes_min) {
   if (ended_run_bytes_ < bytes_min) return false;
   ended_run_bytes_ = 0;

@@ -531,6 +531,10 @@ class BlockFlushHistory {
       if (random_.Chance(0.2)) EXPECT_TRUE(follower.PrepareSplit(split_.split()));
       if (random_.Chance(0.05)) EXPECT_TRUE(follower.ConvertSome(2));
       if (random_.Chance(0.5)) EXPECT_TRUE(follower.ConvertByFile(2, random_.Below(500)));
+      if (random_.Chance(0.05)) {
+        EXPECT_TRUE(follower.AbandonConvertedFile());
+        EXPECT_FALSE(follower.has_converted_file());
+      }
       if (random_.Chance(0.04)) {
         crashes_in_conversions += follower.ingests_conversion() ? 1 : 0;
         shard_.follower_engine.Crash();

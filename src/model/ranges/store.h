@@ -170,6 +170,9 @@ class Store final : public model::StateMachine {
   /// Whether ConvertByFile holds such versions, or has begun to ingest them.
   bool has_converted_file() const { return converted_ != nullptr || ingests_conversion(); }
   bool ingests_conversion() const { return ingesting_ && ingesting_->converts; }
+  /// Drops those versions, so that commands no longer wait. Their part of the run is converted
+  /// again, as after a crash. Requires: not storage::IsAddingFile. Errors: as ConvertSome.
+  Status AbandonConvertedFile();
   struct Unconverted {
     std::size_t runs = 0;
     std::uint64_t records = 0;      ///< an estimate

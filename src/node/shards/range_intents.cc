@@ -13,6 +13,7 @@
 #include "model/ranges/layout.h"
 #include "node/host/disk_watch.h"
 #include "node/shards/range_group.h"
+#include "storage/adding_file.h"
 #include "storage/nonblocking_read.h"
 #include "storage/write_stall.h"
 #include "txn/two_steps.h"
@@ -72,6 +73,14 @@ bool RangeGroup::ConvertsByFile() {
 
 runtime::Task<Result<runtime::JobStep>> RangeGroup::ConvertStep() {
   using runtime::JobStep;
+  // Commands would wait for the file, and the file for the space that only they can free.
+  if (store_.has_converted_file() && !CheckDiskSpace(world_) && !storage::IsAddingFile(world_)) {
+    converting_.file.reset();
+    if (const Status dropped = store_.AbandonConvertedFile(); !dropped) {
+      replica().OnDamage(dropped.error());
+      co_return JobStep::Finished();
+    }
+  }
   const std::uint64_t backlog = store_.unconverted().records;
   // A conversion copies the run, and a full disk keeps its reserve for the log and for deletions.
   if (backlog > 0 && !store_.ingests_conversion() &&

@@ -160,33 +160,60 @@ def a_disk_fills_during_a_load():
             claim(contents(demo, "refused") == WHOLE, "and is whole")
 
 
-def a_file_waits_for_space():
-    """The engine has a disk of its own here, so blocks are committed to the log and only their files find no space."""
+def with_an_engine_disk(case):
+    """The engine has a disk of its own here, so commands are committed to the log and only files find no space."""
     with SqlCluster(nodes=1, environment={"COTERIE_REACTORS": "1"}) as demo:
         create(serving(demo), "t")
         does(demo, "fault", "kill", "n1")
         engine = demo.directory / "n1/groups"
         saved = engine.rename(demo.path / "groups")
-        with small_disks(engine.parent, [engine.name], 200) as disks, ThreadPoolExecutor(1) as pool:
+        with small_disks(engine.parent, [engine.name], 200) as disks:
             if disks is None:
                 skip("a full disk, since this user cannot mount a file system")
                 return
             shutil.copytree(saved, engine, dirs_exist_ok=True)
             does(demo, "fault", "restart", "n1")
-            client = connect(demo)
-            client.expect("SET work_mem = '64MB'", "SET")
-            try:
-                (engine / "filler").write_bytes(bytes(shutil.disk_usage(engine).free - (128 << 10)))
-                load = pool.submit(copy, client, "t", lines(range(ROWS)))
-                wait_for("the node says that the file waits", lambda: "ingest.part" in fetch(demo, "n1", "7070/status"), seconds=60)
-            finally:
-                (engine / "filler").unlink()
-            error = load.result()
-            claim(error is None or error.pgcode == "53100", "the load goes on, or is refused", error)
-            claim(contents(demo, "t") == (NOTHING if error else WHOLE), "it is whole or gone")
-            wait_for("the condition ends", lambda: "disk_full" not in demo.conditions("n1"))
-            client.expect("TRUNCATE t", "TRUNCATE TABLE")
-            claim(copy(client, "t", lines(range(ROWS))) is None and contents(demo, "t") == WHOLE, "the next load succeeds")
+            case(demo, connect(demo), engine)
+
+
+@contextlib.contextmanager
+def filled(disk, left_bytes):
+    (disk / "filler").write_bytes(bytes(shutil.disk_usage(disk).free - left_bytes))
+    try:
+        yield
+    finally:
+        (disk / "filler").unlink()
+
+
+def a_file_waits_for_space():
+    def case(demo, client, engine):
+        client.expect("SET work_mem = '64MB'", "SET")
+        with ThreadPoolExecutor(1) as pool, filled(engine, 128 << 10):
+            load = pool.submit(copy, client, "t", lines(range(ROWS)))
+            wait_for("the node says that the file waits", lambda: "ingest.part" in fetch(demo, "n1", "7070/status"), seconds=60)
+        error = load.result()
+        claim(error is None or error.pgcode == "53100", "the load goes on, or is refused", error)
+        claim(contents(demo, "t") == (NOTHING if error else WHOLE), "it is whole or gone")
+        wait_for("the condition ends", lambda: "disk_full" not in demo.conditions("n1"))
+        client.expect("TRUNCATE t", "TRUNCATE TABLE")
+        claim(copy(client, "t", lines(range(ROWS))) is None and contents(demo, "t") == WHOLE, "the next load succeeds")
+
+    with_an_engine_disk(case)
+
+
+def a_conversion_without_space_lets_deletes_pass():
+    def case(demo, client, engine):
+        client.expect("BEGIN", "BEGIN")
+        claim(copy(client, "t", lines(range(ROWS))) is None, "COPY")
+        with filled(engine, 128 << 10):
+            client.expect("COMMIT", "COMMIT")
+            wait_for("the conversion finds no space", lambda: "disk_full" in demo.conditions("n1"))
+            client.expect("DELETE FROM t WHERE id = 7", "DELETE 1")
+            before = records(demo)["ingested"]
+        wait_for("with space, the run is converted", lambda: records(demo)["ingested"] > before + ROWS)
+        claim(contents(demo, "t") == [(ROWS - 1, sum(range(ROWS)) - 7)], "only that row is gone")
+
+    with_an_engine_disk(case)
 
 
 def first_violation(rows):
@@ -258,4 +285,4 @@ def version_10_sends_no_blocks():
 if __name__ == "__main__":
     isolate()
     main(one_node_is_killed_during_and_after_loads, replicas_are_killed_and_catch_up, a_disk_fills_during_a_load, a_file_waits_for_space,
-         drawn_loads_agree_with_a_model, version_10_sends_no_blocks)
+         a_conversion_without_space_lets_deletes_pass, drawn_loads_agree_with_a_model, version_10_sends_no_blocks)
