@@ -51,7 +51,6 @@ class RowChanger {
   };
   /// `*after` becomes the row as it is stored. Error: 27000, a trigger has changed the row.
   runtime::Task<SqlStatus> Update(Found found, Row* after, bool may_move = true);
-  /// `later`: as for TableWriter::Remove; requires that nothing observes rows.
   runtime::Task<SqlStatus> Remove(Found found);
   /// The table that has the row of the last Update, or had that of the last Remove; 0: a trigger
   /// has skipped it.
