@@ -35,6 +35,12 @@ txn::Reply IngestReply(txn::Reply::Result result, std::uint64_t at = 0) {
   return reply;
 }
 
+txn::Reply AcceptanceOf(const PendingIngest& pending) {
+  txn::Reply reply = IngestReply(txn::Reply::DONE, pending.at.value);
+  reply.set_unchecked(pending.unchecked);
+  return reply;
+}
+
 /// Even a deleted version counts: a new one above it would need a garbage record.
 Result<bool> HoldsRecords(const Store& store, const txn::Span& span) {
   COT_ASSIGN(const std::string intent, store.FirstIntentIn(span));
@@ -246,6 +252,7 @@ Result<Store::Answers> Store::ApplyIngest(const Command& command, const txn::Req
                .has_intents = ingest.has_intent(),
                .unchecked = ingest.intent().unchecked(),
                .records = std::move(records)});
+  if (accepted_) accepted_(command.term, request.clock(), AcceptanceOf(*ingesting_));
   return FinishIngest();
 }
 
@@ -277,10 +284,8 @@ Result<Store::Answers> Store::FinishIngest() {
   } else if (follower_ != nullptr) {
     follower_->OnReplaced();  // a block has more keys than a feed's window keeps
   }
-  txn::Reply reply = IngestReply(txn::Reply::DONE, done.at.value);
-  reply.set_unchecked(done.unchecked);
   Answers answers;
-  answers.push_back(std::make_unique<ranges::Answer>(std::move(reply)));
+  answers.push_back(std::make_unique<ranges::Answer>(AcceptanceOf(done)));
   return answers;
 }
 

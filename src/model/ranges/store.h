@@ -267,6 +267,10 @@ class Store final : public model::StateMachine {
   }
   /// Called instead when any number of intents have gone at once.
   void OnConcluded(std::function<void()> concluded) { concluded_ = std::move(concluded); }
+  /// Called with the reply to an Ingest command as soon as that is certain, which is before its
+  /// records can be read. The term and the command's clock identify it.
+  using Accepted = std::function<void(Term term, std::uint64_t clock, txn::Reply reply)>;
+  void OnIngestAccepted(Accepted accepted) { accepted_ = std::move(accepted); }
 
  private:
   /// Read, without the reader's own intents, which are added to `own`.
@@ -336,6 +340,7 @@ class Store final : public model::StateMachine {
   Neighbours neighbours_;
   std::function<void(const std::string&)> released_;
   std::function<void()> concluded_;
+  Accepted accepted_;
   Follower* follower_ = nullptr;
 };
 

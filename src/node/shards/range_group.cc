@@ -49,6 +49,12 @@ bool NeedsBarrier(const txn::Request& request) {
   return Reads(request) && !request.lock().unconfirmed();
 }
 
+/// One barrier covers all such pages of a scan: they read at one time and with one uncertainty
+/// limit, they ignore the reader's intents, and their locks may be lost anyway.
+bool IsLaterLockedPage(const txn::Read& read) {
+  return read.has_lock() && read.seen() != 0 && !read.own();
+}
+
 /// Whether it needs the state and the locks that earlier leaders have left.
 bool NeedsCatchUp(const txn::Request& request) {
   return request.has_write() || request.has_unlock() || request.has_lock() ||
@@ -108,6 +114,11 @@ RangeGroup::RangeGroup(const GroupHost& host, ShardId shard, RangeStart among)
   store_.CacheBlocksIn(host.packed);
   store_.OnReleased([this](const std::string& key) { locks_.Release(key); });
   store_.OnConcluded([this] { locks_.ReleaseAll(); });  // a run's keys are not released one by one
+  // The coordinator fills its next block while this one is written as a file.
+  store_.OnIngestAccepted([this](Term term, std::uint64_t clock, txn::Reply reply) {
+    const auto block = blocks_.find({term, clock});
+    if (block != blocks_.end()) block->second->reply.Set(std::move(reply));
+  });
   store_.SetNeighbours({.new_engine = among_.new_engine,
                         .complete = CompleteRightSide,
                         .moved = [this](const txn::Request& command) { OnMoved(command); }});
@@ -246,8 +257,14 @@ runtime::Task<Result<txn::Reply>> RangeGroup::Lead(txn::Request request, Term te
   // The barrier tells a quorum that this time is over, before anything is read at it.
   if (const clock::HybridTime at = TimeOf(request); at > clock_.last())
     (void)clock_.Observe(at, world_.WallNow());
-  if (NeedsBarrier(request) || (caught_up_ != term && NeedsCatchUp(request))) {
+  // A block may be acknowledged but not applied. For the next one, the gate knows its span.
+  const bool lags = caught_up_ != term || (!blocks_.empty() && !request.write().has_block_span());
+  const LockingScan scan{term, request.read().id().number(), request.read().at()};
+  if (IsLaterLockedPage(request.read()) && scan == confirmed_scan_) {
+    co_await runtime::Yield(world_.executor());
+  } else if (NeedsBarrier(request) || (lags && NeedsCatchUp(request))) {
     COT_CO_TRY(co_await CatchUp(term, deadline));
+    if (IsLaterLockedPage(request.read())) confirmed_scan_ = scan;
   }
   const bool unconfirmed = request.lock().unconfirmed();
   auto answer = IsLongScan(request) ? AnswerScan(std::move(request), term, came, deadline)
@@ -441,6 +458,7 @@ runtime::Task<Result<txn::Reply>> RangeGroup::Propose(Decision decision, Term te
   command.Resize(kProposalHeaderBytes + decision.command.ByteSizeLong());
   decision.command.SerializeWithCachedSizesToArray(
       reinterpret_cast<std::uint8_t*>(command.data() + kProposalHeaderBytes));
+  if (decision.command.ingest().mutations()) blocks_[{term, decision.command.clock()}] = proposal;
   decision.command.clear_ingest();  // the log can reuse the buffer of its block
   scope_.Spawn(runtime::Traced(runtime::TraceContextOf(waits),
                                Settle(std::move(command), term, decision.write, proposal)));
@@ -460,6 +478,7 @@ runtime::Task<void> RangeGroup::Settle(MutableBuffer command, Term term, std::ui
   host_.clock->NoteLogged(clock_.last());
   const Instant settled = world_.Now() + kSettledAfter;
   auto answer = co_await replica().ProposeInTerm(std::move(command), term, settled);
+  std::erase_if(blocks_, [&proposal](const auto& block) { return block.second == proposal; });
   if (write != 0) {
     gate_.Settle(write);
     settled_.NotifyAll();

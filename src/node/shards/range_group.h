@@ -1,9 +1,11 @@
 #pragma once
 
 #include <functional>
+#include <map>
 #include <memory>
 #include <optional>
 #include <string>
+#include <utility>
 
 #include "clock/hybrid.h"
 #include "clock/hybrid_source.h"
@@ -207,6 +209,16 @@ class RangeGroup final : public RangeReplica, public ModelGroup {
   ShardId split_off_;  // by its last split
   std::optional<txn::Request> split_off_locks_;
   runtime::Notification settled_;
+  // The flushed blocks that it has proposed and not yet applied, by term and clock.
+  std::map<std::pair<Term, std::uint64_t>, std::shared_ptr<Proposal>> blocks_;
+  /// A scan that locks its pages.
+  struct LockingScan {
+    Term term;
+    std::uint64_t transaction = 0;
+    std::uint64_t at = 0;
+    bool operator==(const LockingScan&) const = default;
+  };
+  LockingScan confirmed_scan_{};     // the last one that has passed a barrier
   Instant waited_ = Instant::min();  // somebody, for another's intent
   std::size_t wanted_writes_ = 0;    // so many more writers are told of that wait
   clock::HybridTime closed_;         // nobody writes by then any more, and what was written is here
