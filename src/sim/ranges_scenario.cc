@@ -1,9 +1,11 @@
 #include "sim/ranges_scenario.h"
 
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 #include <simdjson.h>
 
 #include <algorithm>
+#include <array>
 #include <charconv>
 #include <map>
 #include <memory>
@@ -30,6 +32,7 @@ constexpr char kShards = 20;
 constexpr std::uint64_t kAccounts = 5;
 constexpr std::int64_t kEach = 100;
 constexpr Duration kPatience = 5s;
+constexpr std::uint32_t kBankDatabase = 9;
 
 /// All over the shards, which begin at "", "b", "c", ...
 std::string ListKey(std::uint64_t n) { return fmt::format("{}-list", "adgjmp"[n]); }
@@ -40,24 +43,30 @@ std::string Account(std::uint64_t n) { return fmt::format("{}-account", "bdhmt"[
 struct Answer {
   Outcome outcome = Outcome::kUnknown;
   std::vector<std::optional<std::string>> values{};  // of its operations
+  std::map<std::string, std::string> scanned{};
 };
 
 struct Run {
   Run(std::uint64_t seed, std::function<void(std::string_view)> log)
-      : random(seed), sim({.seed = seed, .log = std::move(log)}) {
+      : repeats_borders(seed % 5 == 0), random(seed), sim({.seed = seed, .log = std::move(log)}) {
     Plan plan;
     plan.seed = seed;
     plan.replicas = 3 + static_cast<std::uint32_t>(random.Below(2));
     nodes = plan.replicas;
     keyspace::Promise bank{.name = "bank", .partition = keyspace::Partition::kRange};
+    bank.redis_database = kBankDatabase;
     for (char at = 1; at < kShards; ++at)
       bank.split_at.emplace_back(1, static_cast<char>('a' + at));
+    if (repeats_borders) bank.split_at = {"b", "t"};
     borders.insert(bank.split_at.begin(), bank.split_at.end());
     cluster = EtcdClusterFactory({std::move(bank)}, 0, /*varied=*/true)(sim, plan);
     client = sim.AddNode("client", "10.0.1.1");
   }
   std::int64_t now_ns() { return sim.Now().time_since_epoch().count(); }
 
+  /// One shard splits and merges at the same keys without a pause, so a replica that falls behind
+  /// replays changes that look like the current one.
+  const bool repeats_borders;
   Random random;
   std::unique_ptr<Cluster> cluster;  // nodes that end with the simulation use it
   runtime::Simulation sim;
@@ -114,6 +123,15 @@ Answer Read(const Result<net::HttpResponse>& response) {
     std::string_view value;
     const bool holds = result["value"].get(value) == simdjson::SUCCESS;
     answer.values.push_back(holds ? std::optional<std::string>(value) : std::nullopt);
+    simdjson::dom::array items;
+    if (result["items"].get(items) != simdjson::SUCCESS) continue;
+    for (const simdjson::dom::element item : items) {
+      std::string_view key;
+      const bool whole = item["key"].get(key) == simdjson::SUCCESS &&
+                         item["value"].get(value) == simdjson::SUCCESS;
+      COT_ASSERT(whole);
+      answer.scanned.emplace(key, value);
+    }
   }
   answer.outcome = Outcome::kOk;
   return answer;
@@ -192,24 +210,87 @@ class Lists {
   std::map<std::string, std::string> known_;
 };
 
+std::unique_ptr<RedisClient> ConnectToBank(Run& run, World& world) {
+  const auto node = static_cast<std::uint32_t>(run.random.Below(run.nodes));
+  return run.cluster->NewRedisClient(world, node, kBankDatabase);
+}
+
+Task<bool> TransferWithWatch(Run* run, World* world, std::string from, std::string to,
+                             std::int64_t amount) {
+  const std::unique_ptr<RedisClient> redis = ConnectToBank(*run, *world);
+  std::vector<verify::RedisCommand> commands = {{"WATCH", from, to}, {"GET", from}, {"GET", to}};
+  const auto read = co_await redis->Pipeline(commands, kPatience);
+  if (!read || std::ranges::count(*read, RedisReply::Kind::kError, &RedisReply::kind) > 0)
+    co_return false;
+  commands = {{"MULTI"},
+              {"SET", from, std::to_string(NumberOf((*read)[1].text) - amount)},
+              {"SET", to, std::to_string(NumberOf((*read)[2].text) + amount)},
+              {"EXEC"}};
+  const auto written = co_await redis->Pipeline(commands, kPatience);
+  const bool committed = written && written->back().kind == RedisReply::Kind::kArray;
+  ++(committed ? run->covered.committed : run->covered.refused);
+  if (committed) ++run->covered.watched_transfers;
+  co_return committed;
+}
+
 Task<bool> Transfer(Run* run, World* world) {
   const std::uint64_t from = run->random.Below(kAccounts);
   const std::uint64_t to = (from + 1 + run->random.Below(kAccounts - 1)) % kAccounts;
   const std::int64_t amount = run->random.Between(1, 9);
+  if (run->random.Chance(0.3))
+    co_return co_await TransferWithWatch(run, world, Account(from), Account(to), amount);
   const Answer answer =
       co_await Transact(run, world, Add(Account(from), -amount) + Add(Account(to), amount));
   co_return answer.outcome == Outcome::kOk;
 }
 
-Task<bool> SumUp(Run* run, World* world) {
+/// A missing account is "". There are none if the read has failed.
+using Balances = std::vector<std::string>;
+
+Task<Balances> GetBalances(Run* run, World* world) {
   std::string operations;
   for (std::uint64_t n = 0; n < kAccounts; ++n) operations += Get(Account(n));
   const Answer answer = co_await Transact(run, world, std::move(operations));
-  if (answer.outcome != Outcome::kOk) co_return false;
+  Balances balances;
+  for (const auto& value : answer.values) balances.push_back(value.value_or(""));
+  co_return balances;
+}
+
+Task<Balances> ScanBalances(Run* run, World* world) {
+  const json::Object scan{
+      {"op", "scan"}, {"from", ""}, {"to", ""}, {"reverse", run->random.Chance(0.3)}};
+  Answer answer = co_await Transact(run, world, scan.text() + ',');
+  Balances balances;
+  if (answer.outcome != Outcome::kOk) co_return balances;
+  ++run->covered.scans;
+  for (std::uint64_t n = 0; n < kAccounts; ++n) balances.push_back(answer.scanned[Account(n)]);
+  co_return balances;
+}
+
+Task<Balances> MgetBalances(Run* run, World* world) {
+  const std::unique_ptr<RedisClient> redis = ConnectToBank(*run, *world);
+  verify::RedisCommand command = {"MGET"};
+  for (std::uint64_t n = 0; n < kAccounts; ++n) command.push_back(Account(n));
+  const auto reply = co_await redis->Command(std::move(command), kPatience);
+  Balances balances;
+  if (!reply || reply->kind != RedisReply::Kind::kArray) co_return balances;
+  ++run->covered.mgets;
+  for (const RedisReply& item : reply->items) balances.push_back(item.text);
+  co_return balances;
+}
+
+Task<bool> SumUp(Run* run, World* world) {
+  static constexpr std::array kReaders = {std::pair("gets", &GetBalances),
+                                          std::pair("a scan", &ScanBalances),
+                                          std::pair("MGET", &MgetBalances)};
+  const auto [reader, read] = kReaders[run->random.Below(kReaders.size())];
+  const Balances balances = co_await read(run, world);
+  if (balances.empty()) co_return false;
   std::int64_t sum = 0;
-  for (const auto& value : answer.values) sum += NumberOf(value.value_or("0"));
+  for (const std::string& balance : balances) sum += NumberOf(balance);
   if (sum != kEach * static_cast<std::int64_t>(kAccounts)) {
-    run->problems.push_back(fmt::format("all money is {}", sum));
+    run->problems.push_back(
+        fmt::format("all money is {}: {} returned [{}]", sum, reader, fmt::join(balances, ",")));
   }
   co_return true;
 }
@@ -221,7 +302,7 @@ Task<void> Work(Run* run, World* world, std::uint64_t client) {
     const std::uint64_t draw = run->random.Below(10);
     const bool appends = !behind && draw < 4;
     auto operation = draw < 6   ? lists.Operate(appends, behind)
-                     : draw < 9 ? Transfer(run, world)
+                     : draw < 8 ? Transfer(run, world)
                                 : SumUp(run, world);
     const bool done = co_await std::move(operation);
     if (draw < 6) behind = !done;
@@ -256,6 +337,21 @@ Task<void> ChangeShards(Run* run, World* world) {
   --run->working;
 }
 
+Task<void> RepeatBorders(Run* run, World* world) {
+  constexpr Duration kChangeTimeout = 300ms;  // a node that is down must not stop the changes
+  for (std::uint64_t step = 0; !run->stop; ++step) {
+    co_await runtime::Sleep(world->executor(), std::chrono::milliseconds(run->random.Below(20)));
+    const auto node = static_cast<std::uint32_t>(run->random.Below(run->nodes));
+    const bool merges = step % 4 >= 2;
+    const json::Object border{{"at", step % 2 == 0 ? "c" : "k"}};
+    const auto answer = co_await AskAdmin(
+        world, node, "POST", merges ? "/keyspaces/bank/merge" : "/keyspaces/bank/split",
+        border.text(), kChangeTimeout);
+    if (answer && answer->status == 200) ++(merges ? run->covered.merges : run->covered.splits);
+  }
+  --run->working;
+}
+
 Task<void> ClientMain(Run* run, World* world) {
   std::string operations;
   for (std::uint64_t n = 0; n < kAccounts; ++n) {
@@ -271,7 +367,7 @@ Task<void> ClientMain(Run* run, World* world) {
   run->ready = true;
   runtime::Scope scope;
   for (std::uint64_t n = 0; n < run->answered.size(); ++n) scope.Spawn(Work(run, world, n));
-  scope.Spawn(ChangeShards(run, world));
+  scope.Spawn(run->repeats_borders ? RepeatBorders(run, world) : ChangeShards(run, world));
   while (run->working > 0) co_await runtime::Sleep(world->executor(), 10ms);
 }
 
@@ -322,6 +418,9 @@ std::vector<std::string> RunRanges(std::uint64_t seed, RangesCoverage* coverage,
       coverage->refused += run.covered.refused;
       coverage->splits += run.covered.splits;
       coverage->merges += run.covered.merges;
+      coverage->scans += run.covered.scans;
+      coverage->mgets += run.covered.mgets;
+      coverage->watched_transfers += run.covered.watched_transfers;
       coverage->simulated += run.sim.Now() - run.began;
     }
     return run.problems;
@@ -333,7 +432,7 @@ std::vector<std::string> RunRanges(std::uint64_t seed, RangesCoverage* coverage,
   }
   run.sim.Start(run.client, [&](World& world) { return ClientMain(&run, &world); });
   if (!run.sim.RunUntil([&] { return run.ready; }, 60s)) return end("it does not begin");
-  for (int round = 0; round < 2; ++round) {
+  for (int round = 0; round < (run.repeats_borders ? 6 : 2); ++round) {
     run.sim.RunFor(std::chrono::milliseconds(run.random.Below(1000)));
     Trouble(run);
     if (!AllServed(run)) return end("a client is not answered any more");

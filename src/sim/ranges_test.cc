@@ -20,6 +20,9 @@ TEST(Ranges, ClientsSeeOneOrder) {
   EXPECT_GT(coverage.committed, 30 * kSeeds);
   EXPECT_GT(coverage.splits, kSeeds);
   EXPECT_GT(coverage.merges, kSeeds);
+  EXPECT_GT(coverage.scans, kSeeds);
+  EXPECT_GT(coverage.mgets, kSeeds);
+  EXPECT_GT(coverage.watched_transfers, kSeeds);
 }
 
 }  // namespace
