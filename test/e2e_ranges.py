@@ -8,10 +8,11 @@ import threading
 import time
 import urllib.error
 import urllib.request
+from concurrent.futures import ThreadPoolExecutor
 
 import redis
 
-from demo_cluster import DemoCluster, claim, main, wait_for
+from demo_cluster import DemoCluster, claim, does, main, wait_for
 
 ACCOUNTS = ["alice", "bob", "carol", "dave", "erin", "mallory", "oscar", "trent", "victor", "walter"]
 EACH = 100
@@ -132,6 +133,37 @@ def money_is_neither_made_nor_lost():
         print(f"        {len(done)} transfers, {len(redis_done)} by Redis clients, {len(sums)} and {len(redis_sums)} sums", flush=True)
         claim(set(sums + redis_sums) == {EACH * len(ACCOUNTS)}, "every sum is the same", set(sums + redis_sums),
               f"{len(wrong)} are wrong, and the last scan gave {sums[-1]}", *wrong[:5])
+
+
+def a_replica_that_replays_splits_has_the_latest_values():
+    """A node returns during a split, and its log first brings earlier splits at the same key."""
+    with DemoCluster() as demo:
+        wait_for("bank is made", lambda: create(demo))
+
+        def put(key, value):
+            wait_for(f"{key} is written", lambda: transact(demo, "n1", {"op": "put", "key": key, "value": value}))
+
+        put("oscar", "old")
+        does(demo, "fault", "kill", "n3")
+        for number in range(10):  # At the rate below, these make the last split take seconds.
+            put(f"p{number}", "x" * 500_000)
+        for what in ("split", "merge") * 2:
+            does(demo, "shard", what, "bank", "n")
+        put("oscar", "new")
+        written_ms = demo.coterie("kv", "get", "bank", "oscar", "--output", "json").json()["time_ms"] + 1
+        does(demo, "set", "move_rate", "1MiB")
+        with ThreadPoolExecutor() as pool:
+            split = pool.submit(does, demo, "shard", "split", "bank", "n")
+            does(demo, "fault", "restart", "n3")
+            split.result()
+
+        # Each replica serves a read of three seconds ago from its own state.
+        wait_for("the write is old enough", lambda: time.time() * 1000 > written_ms + 3500)
+        read = json.dumps({"operations": [{"op": "get", "key": "oscar"}], "at_ms": written_ms}).encode()
+        for name, node in demo.nodes.items():
+            with urllib.request.urlopen(f"http://{node['address']}:7070/keyspaces/bank/txn", read, timeout=60) as response:
+                result = json.load(response)["results"][0]
+            claim(result.get("value") == "new", f"{name} has the latest value", result)
 
 
 def a_counter_that_all_want_counts():
@@ -280,4 +312,5 @@ def create_alone(demo):
 
 
 if __name__ == "__main__":
-    main(money_is_neither_made_nor_lost, a_counter_that_all_want_counts, people_use_it_by_hand)
+    main(money_is_neither_made_nor_lost, a_replica_that_replays_splits_has_the_latest_values,
+         a_counter_that_all_want_counts, people_use_it_by_hand)
