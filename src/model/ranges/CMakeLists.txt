@@ -23,4 +23,5 @@ coterie_test(txn_mutants_test SOURCES ${CMAKE_SOURCE_DIR}/src/txn/mutants_test.c
   ${CMAKE_SOURCE_DIR}/src/txn/key_list_test.cc
   LONG SpanDeletion.MutantsDie
   DEPS coterie_txn coterie_model_ranges coterie_check)
-coterie_test(dead_spans_test SOURCES dead_spans_test.cc DEPS coterie_model_ranges)
+coterie_test(dead_spans_test SOURCES dead_spans_test.cc
+  DEPS coterie_model_ranges coterie_storage_rocksdb coterie_runtime_real)

@@ -8,6 +8,8 @@
 #include <algorithm>
 #include <array>
 #include <cstdint>
+#include <cstdlib>
+#include <filesystem>
 #include <iterator>
 #include <map>
 #include <memory>
@@ -20,11 +22,15 @@
 #include "base/random.h"
 #include "model/kv/test_support.h"
 #include "model/ranges/store.h"
+#include "runtime/real/real_world.h"
+#include "storage/engine_space.h"
 #include "storage/packed_cache.h"
 #include "storage/skip_count.h"
 #include "storage/skip_limit.h"
+#include "storage/testing/shared_engine.h"
 #include "txn/mutants.h"
 #include "txn/range_removal.h"
+#include "txn/routes.h"
 #include "txn/sorted_block.h"
 
 namespace coterie::ranges {
@@ -109,20 +115,59 @@ txn::Span QueueSpan(std::string begin, std::string end) {
   return span;
 }
 
+/// Shards share one RocksDB database, as those of a reactor do.
+class RocksRegions {
+ public:
+  RocksRegions() {
+    EXPECT_NE(::mkdtemp(dir_.data()), nullptr);
+    space_ = runtime::BlockOn(
+                 *world_, storage::EngineSpace::Open(*world_, storage::RocksEngineFactory(), dir_))
+                 .value();
+  }
+  RocksRegions(const RocksRegions&) = delete;
+  RocksRegions& operator=(const RocksRegions&) = delete;
+  ~RocksRegions() {
+    space_.reset();
+    world_.reset();
+    std::error_code ignored;
+    std::filesystem::remove_all(dir_, ignored);
+  }
+
+  std::shared_ptr<storage::Engine> Replace(std::uint64_t shard) {
+    return space_->Replace(shard).value();
+  }
+  void Flush(storage::Engine& engine) { EXPECT_TRUE(runtime::BlockOn(*world_, engine.Flush())); }
+  /// Lets the ingestion of a file go on.
+  void Poll() { runtime::BlockOn(*world_, Pause()); }
+  std::uint64_t Count(Metric metric) { return world_->metrics().counter(metric).value(); }
+
+ private:
+  runtime::Task<void> Pause() { co_await runtime::Sleep(world_->executor(), 1ms); }
+
+  std::string dir_ = std::filesystem::temp_directory_path() / "coterie-ranges-XXXXXX";
+  std::unique_ptr<runtime::RealWorld> world_ = runtime::RealWorld::Create().value();
+  std::unique_ptr<storage::EngineSpace> space_;
+};
+
 struct QueueShard {
   static constexpr std::uint64_t kMillisecond = 1U << 16;
 
-  explicit QueueShard(std::size_t cache_bytes = 0) {
+  explicit QueueShard(std::size_t cache_bytes = 0, RocksRegions* regions = nullptr,
+                      std::uint64_t shard = 1)
+      : rocks(regions), stored(rocks != nullptr ? rocks->Replace(shard) : marking) {
     if (cache_bytes > 0) store.CacheBlocksIn(storage::NewPackedMemory(metrics, cache_bytes));
     Restart();
   }
-  void Restart() { EXPECT_TRUE(store.Load(engine).has_value()); }
+  void Restart() { EXPECT_TRUE(store.Load(*stored).has_value()); }
   bool Apply(txn::Request request) {
     request.set_clock(now);
     const std::string bytes = request.SerializeAsString();
     const LogIndex index = store.applied() + 1;
     const Store::Command command{index, Term(1), bytes, true};
-    const auto answers = store.Apply({&command, 1}, index, Term(1));
+    auto answers = store.Apply({&command, 1}, index, Term(1));
+    for (; answers.value().empty(); answers = store.Apply({&command, 1}, index, Term(1))) {
+      if (rocks != nullptr) rocks->Poll();
+    }
     return static_cast<const Answer&>(*answers.value().at(0)).reply.result() == txn::Reply::DONE;
   }
   /// With an `owner`, as intents.
@@ -159,6 +204,30 @@ struct QueueShard {
     request.mutable_write()->set_at(now += kMillisecond);
     return Apply(std::move(request));
   }
+  bool Ingest(const QueueRows& rows) {
+    txn::BlockBuilder block;
+    for (const auto& [key, value] : rows) block.Add(key, value);
+    txn::Request request;
+    txn::Ingest& ingest = *request.mutable_ingest();
+    ingest.set_block(block.Take());
+    *ingest.mutable_span() = txn::Summarize(ingest.block())->span;
+    ingest.set_at(++now);
+    return Apply(std::move(request));
+  }
+  /// Takes in the shard that follows this one.
+  void Absorb(QueueShard& right) {
+    txn::Request request;
+    request.mutable_freeze();
+    ASSERT_TRUE(right.Apply(request));
+    now = right.now;
+    std::string after;
+    for (std::uint32_t number = 0; !request.absorb().has_last(); ++number) {
+      txn::Absorb& page = *request.mutable_absorb() = right.store.PageBehind(after).value().value();
+      page.set_page(number);
+      if (!page.has_last()) after = page.records().rbegin()->key();
+      ASSERT_TRUE(Apply(request));
+    }
+  }
   void PassTime(std::uint64_t ms) {
     now += ms * kMillisecond;
     Resolve({}, 0, 0);
@@ -187,36 +256,46 @@ struct QueueShard {
   }
 
   Metrics metrics;
-  MarkingEngine engine;
+  const std::shared_ptr<MarkingEngine> marking = std::make_shared<MarkingEngine>();
+  MarkingEngine& engine = *marking;
+  RocksRegions* const rocks;  ///< null: it is stored in `engine`
+  const std::shared_ptr<storage::Engine> stored;
   Store store;
   std::uint64_t now = 1'000'000'000 * kMillisecond;
   std::uint64_t skipped = 0;
 };
 
+constexpr std::array<std::size_t, 3> kQueueCacheBytes{0, 8U << 10, 1U << 20};
+
 /// Compares a shard with a list of all versions.
 class DrawnQueue {
  public:
-  explicit DrawnQueue(std::uint64_t seed)
+  DrawnQueue(std::uint64_t seed, std::size_t cache_bytes, RocksRegions* rocks = nullptr)
       : random_(seed),
-        shard_(std::array<std::size_t, 3>{0, 8U << 10, 1U << 20}[seed % 3]),
+        cache_bytes_(cache_bytes),
+        shard_(cache_bytes, rocks),
         drops_(seed % 4 == 0) {}
 
   /// False: a result was wrong.
   bool Run() {
     for (int step = 0; step < 250; ++step) {
       const std::uint64_t what = random_.Below(100);
-      if (what < 60) Write();
+      if (what < 60) Write(shard_);
       if (what >= 50 && what < 85 && !open_.empty()) Resolve();
       if (what >= 80 && what < 90) EXPECT_TRUE(shard_.store.ConvertSome(1 + random_.Below(20)));
       if (what >= 85 && what < 95) EXPECT_TRUE(shard_.store.PurgeSome(1 + random_.Below(300)));
       if (what >= 94 && what < 97 && open_.empty()) shard_.PassTime(kHistoryMs * 3 / 4);
-      if (what >= 97 && drops_) Drop();
+      if (what >= 97 && drops_) Drop(shard_);
       if (what == 0) shard_.Restart();
+      if (what == 1 && shard_.rocks != nullptr) shard_.rocks->Flush(*shard_.stored);
+      if (what == 2 || what == 3) Ingest(shard_);
+      if ((what == 4 || what == 5) && !SplitAndMerge()) return false;
       times_.push_back(shard_.now);
-      if (!Compare() || !Compare()) return false;
+      if (!Compare(shard_) || !Compare(shard_)) return false;
     }
     return true;
   }
+  std::uint64_t cached_reads() { return shard_.metrics.counter(Metric::kPackedReads).value(); }
 
  private:
   static constexpr std::uint64_t kKeys = 120;
@@ -242,14 +321,46 @@ class DrawnQueue {
     const std::uint64_t first = random_.Below(kKeys);
     return QueueSpan(KeyOf(first), KeyOf(first + 1 + random_.Below(kKeys / 2)));
   }
-  std::uint64_t DrawTime() {
+  std::uint64_t DrawTime(const QueueShard& shard) {
     const std::size_t back =
         random_.Chance(0.5) ? 0 : random_.Below(std::min<std::size_t>(times_.size(), 30));
-    return std::max(times_[times_.size() - 1 - back], shard_.store.history_begin().value);
+    return std::max(times_[times_.size() - 1 - back], shard.store.history_begin().value);
   }
 
-  void Write() {
-    Open write{.rows = {}, .owner = random_.Chance(0.3) ? shard_.now : 0};
+  /// The right side changes while the left one's caches do not see it.
+  bool SplitAndMerge() {
+    QueueShard right(cache_bytes_, shard_.rocks, /*shard=*/2);
+    const auto new_engine =
+        [engine = right.stored](const txn::Split&) -> std::unique_ptr<storage::Engine> {
+      return std::make_unique<storage::SharedEngine>(engine);
+    };
+    shard_.store.SetNeighbours({.new_engine = new_engine, .complete = {}, .moved = {}});
+    txn::Request split;
+    split.mutable_split()->set_at(KeyOf(1 + random_.Below(kKeys - 1)));
+    EXPECT_TRUE(shard_.store.PrepareSplit(split.split()));
+    random_.Chance(0.3) ? Ingest(shard_) : Write(shard_);
+    EXPECT_TRUE(shard_.Apply(split));
+    shard_.store.SetNeighbours({});
+    right.now = shard_.now;
+    right.Restart();
+    for (int step = 0; step < 6; ++step) {
+      random_.Chance(0.1) ? Ingest(right) : Write(right);
+      if (drops_ && random_.Chance(0.1)) Drop(right);
+      times_.push_back(right.now);
+      if (!Compare(shard_) || !Compare(right)) return false;
+    }
+    shard_.Absorb(right);
+    return true;
+  }
+  /// A block needs a vacant span, so its keys are new. A large one becomes a file.
+  void Ingest(QueueShard& shard) {
+    const std::string prefix = fmt::format("{:03}/{}/", random_.Below(kKeys / 3), shard.now);
+    const std::string value(random_.Chance(0.3) ? 20'000 : 10, 'v');
+    const QueueRows rows{{prefix + "a", value}, {prefix + "b", value}};
+    if (shard.Ingest(rows)) Commit({.rows = rows, .at = shard.now}, shard.now);
+  }
+  void Write(QueueShard& shard) {
+    Open write{.rows = {}, .owner = random_.Chance(0.3) ? shard.now : 0};
     write.in_run = write.owner != 0 && random_.Chance(0.5);
     const std::string value = random_.Chance(0.5) ? "" : std::to_string(times_.size());
     std::uint64_t key = random_.Below(kKeys);
@@ -257,8 +368,8 @@ class DrawnQueue {
       write.rows[KeyOf(key % kKeys)] = value;
       key += value.empty() ? 1 : random_.Below(15);
     }
-    if (!shard_.Write(write.rows, write.owner, write.in_run)) return;
-    write.at = shard_.now;
+    if (!shard.Write(write.rows, write.owner, write.in_run)) return;
+    write.at = shard.now;
     write.owner == 0 ? Commit(write, write.at) : open_.push_back(std::move(write));
   }
   void Commit(const Open& write, std::uint64_t at) {
@@ -275,21 +386,25 @@ class DrawnQueue {
     shard_.Resolve(write.rows, write.owner, at);
     if (at != 0) Commit(write, at);
   }
-  void Drop() {
+  void Drop(QueueShard& shard) {
     const txn::Span span = DrawSpan();
-    if (!shard_.Drop(span)) return;
-    for (std::uint64_t key = 0; key < 2 * kKeys; ++key) {
-      if (IsIn(span, KeyOf(key))) versions_[KeyOf(key)][shard_.now] = {};
+    if (!shard.Drop(span)) return;
+    for (std::uint64_t key = 0; key < 2 * kKeys; ++key) versions_.try_emplace(KeyOf(key));
+    for (auto& [key, versions] : versions_) {
+      if (IsIn(span, key)) versions[shard.now] = {};
     }
   }
 
-  bool Compare() {
+  bool Compare(QueueShard& shard) {
     txn::Read read;
     txn::Span& span = *read.mutable_span() = DrawSpan();
     if (random_.Chance(0.3)) span.clear_begin();
     if (random_.Chance(0.3)) span.clear_end();
-    read.set_at(DrawTime());
-    const std::uint64_t upto = std::max(read.at(), DrawTime());
+    span.set_begin(std::max(span.begin(), shard.store.begin()));
+    span.set_end(std::string(txn::FirstEnd(span.end(), shard.store.end())));
+    if (!IsIn(span, span.begin())) return true;
+    read.set_at(DrawTime(shard));
+    const std::uint64_t upto = std::max(read.at(), DrawTime(shard));
     read.set_seen(random_.Chance(0.3) ? upto : 1);
     read.set_reverse(random_.Chance(0.5));
     read.set_limit(static_cast<std::uint32_t>(random_.Below(4)));
@@ -317,8 +432,8 @@ class DrawnQueue {
             version.written == 0 ? has_value && at <= read.seen() : version.written <= read.seen();
       }
     }
-    const txn::Reply::Result result = shard_.Read(read, rows);
-    const txn::Reply::Result refreshed = shard_.Refresh(span, read.at(), upto);
+    const txn::Reply::Result result = shard.Read(read, rows);
+    const txn::Reply::Result refreshed = shard.Refresh(span, read.at(), upto);
     const bool read_is_right =
         result == txn::Reply::DONE    ? !blocked && !uncertain && rows == expected
         : result == txn::Reply::LATER ? uncertain
@@ -329,6 +444,7 @@ class DrawnQueue {
   }
 
   Random random_;
+  const std::size_t cache_bytes_;
   QueueShard shard_;
   const bool drops_;
   std::map<std::string, std::map<std::uint64_t, Version>> versions_;
@@ -340,7 +456,7 @@ class DrawnQueue {
 std::uint64_t FirstWrongQueueSeed() {
   for (std::uint64_t seed = 1; seed <= 24; ++seed) {
     const std::uint64_t usual = std::exchange(knob_seed, seed % 5 == 0 ? 0 : seed);
-    const bool agrees = DrawnQueue(seed).Run();
+    const bool agrees = DrawnQueue(seed, kQueueCacheBytes[seed % 3]).Run();
     knob_seed = usual;
     if (!agrees) return seed;
   }
@@ -348,6 +464,23 @@ std::uint64_t FirstWrongQueueSeed() {
 }
 
 TEST(DeadSpans, ReadsAndRefreshesAgreeWithANaiveModel) { EXPECT_EQ(FirstWrongQueueSeed(), 0U); }
+
+TEST(DeadSpans, HistoriesOnRocksDbAgreeWithTheCacheOffTinyAndOn) {
+  const std::uint64_t usual = knob_seed;
+  std::uint64_t records_in_files = 0;
+  for (const std::uint64_t seed : {1, 4, 5, 20}) {
+    knob_seed = seed % 5 == 0 ? 0 : seed;
+    RocksRegions rocks;
+    for (const std::size_t cache_bytes : kQueueCacheBytes) {
+      DrawnQueue queue(seed, cache_bytes, &rocks);
+      EXPECT_TRUE(queue.Run()) << "seed " << seed << ", cache " << cache_bytes;
+      EXPECT_EQ(queue.cached_reads() > 0, cache_bytes > 0);
+    }
+    records_in_files += rocks.Count(Metric::kEngineIngestedRecords);
+  }
+  knob_seed = usual;
+  EXPECT_GT(records_in_files, 0U);
+}
 
 TEST(DeadSpans, MutantsDie) {
   using enum txn::Mutant;
@@ -478,14 +611,7 @@ TEST_P(QueueCost, ABlockThatIsIngestedIntoADeadSpanIsRead) {
   Finish(0, 1000);
   Poll(0);
   Purge();
-  txn::BlockBuilder block;
-  for (const auto& [key, value] : Jobs(500, 503)) block.Add(key, value);
-  txn::Request request;
-  txn::Ingest& ingest = *request.mutable_ingest();
-  ingest.set_block(block.Take());
-  *ingest.mutable_span() = txn::Summarize(ingest.block())->span;
-  ingest.set_at(++now);
-  ASSERT_TRUE(Apply(request));
+  ASSERT_TRUE(Ingest(Jobs(500, 503)));
   EXPECT_LE(Poll(3), 20U);
 }
 
