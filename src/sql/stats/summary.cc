@@ -4,6 +4,7 @@
 #include <cmath>
 #include <numeric>
 #include <string>
+#include <unordered_map>
 #include <utility>
 #include <vector>
 
@@ -20,30 +21,55 @@ struct SampledValue {
   bool common = false;
 };
 
+/// The distinct values, unsorted. `places` gets the place among them of each of `values`.
+std::vector<SampledValue> GroupSampledValues(Oid type, const Row& values,
+                                             std::vector<std::size_t>* places) {
+  const auto hash = [type](const Datum* value) { return Hash(type, *value); };
+  const auto equal = [type](const Datum* a, const Datum* b) { return Compare(type, *a, *b) == 0; };
+  std::unordered_map<const Datum*, std::size_t, decltype(hash), decltype(equal)> seen(values.size(),
+                                                                                      hash, equal);
+  std::vector<SampledValue> groups;
+  places->reserve(values.size());
+  for (const Datum& value : values) {
+    const auto [found, is_new] = seen.try_emplace(&value, groups.size());
+    if (is_new) groups.push_back({.value = &value, .count = 0});
+    ++groups[found->second].count;
+    places->push_back(found->second);
+  }
+  return groups;
+}
+
 /// In ascending order. Also sets the correlation.
 std::vector<SampledValue> CountSampledValues(const Row& values, ColumnStatistics* out) {
   const Oid type = out->type;
-  std::vector<std::size_t> order(values.size());
+  std::vector<std::size_t> places;
+  const std::vector<SampledValue> groups = GroupSampledValues(type, values, &places);
+  std::vector<std::size_t> order(groups.size());
   std::iota(order.begin(), order.end(), std::size_t{0});
   // Comparing two documents parses both, so each is encoded once instead.
-  std::vector<std::string> keys(type == type_oid::kJsonb ? values.size() : 0);
-  for (std::size_t i = 0; i < keys.size(); ++i) AppendKey(type, values[i], false, keys[i]);
-  std::ranges::sort(order, [&](std::size_t a, std::size_t b) {
-    const int sign = keys.empty() ? Compare(type, values[a], values[b]) : keys[a].compare(keys[b]);
-    return sign != 0 ? sign < 0 : a < b;
-  });
+  std::vector<std::string> keys(type == type_oid::kJsonb ? groups.size() : 0);
+  for (std::size_t i = 0; i < keys.size(); ++i) AppendKey(type, *groups[i].value, false, keys[i]);
+  const auto less = [&](std::size_t a, std::size_t b) {
+    return keys.empty() ? Compare(type, *groups[a].value, *groups[b].value) < 0 : keys[a] < keys[b];
+  };
+  if (!std::ranges::is_sorted(order, less)) std::ranges::sort(order, less);
   std::vector<SampledValue> counted;
+  counted.reserve(groups.size());
+  std::vector<std::size_t> next_ranks(groups.size());
+  std::size_t rank = 0;
+  for (const std::size_t place : order) {
+    counted.push_back(groups[place]);
+    next_ranks[place] = rank;
+    rank += groups[place].count;
+  }
   double squares = 0;
-  for (std::size_t rank = 0; rank < order.size(); ++rank) {
-    const Datum& value = values[order[rank]];
-    if (counted.empty() || Compare(type, *counted.back().value, value) != 0)
-      counted.push_back({.value = &value, .count = 0});
-    ++counted.back().count;
-    const double distance = static_cast<double>(rank) - static_cast<double>(order[rank]);
+  for (std::size_t row = 0; row < places.size(); ++row) {
+    const double distance =
+        static_cast<double>(next_ranks[places[row]]++) - static_cast<double>(row);
     squares += distance * distance;
   }
   // Spearman's rank correlation.
-  const auto n = static_cast<double>(order.size());
+  const auto n = static_cast<double>(values.size());
   if (n > 1) out->correlation = 1 - (6 * squares / (n * ((n * n) - 1)));
   return counted;
 }
