@@ -17,7 +17,7 @@ constexpr std::size_t kReadAheadBytesMax = 1U << 20;
 // A scan passes so many other records for each key, and some more, before it gives up.
 constexpr std::size_t kStepsForKey = 8;
 constexpr std::size_t kStepsSpare = 32;
-// Between two keys may lie the resolved intents of a whole table.
+// Between two keys may lie the purged versions of a whole table.
 constexpr std::size_t kDeletedInARowMax = 2048;
 
 /// For each key, the first record that is its prefix and `suffix_bytes` more.
@@ -68,8 +68,9 @@ txn::Span ReadAhead::span() const {
   return span;
 }
 
+// Every recent write has left a resolved intent, so keys that lie apart are cheaper to look up.
 void ReadAhead::ReadIntents(const storage::Engine& engine) {
-  const storage::SkipLimit limit(kDeletedInARowMax);
+  const storage::SkipLimit limit(std::max(kStepsSpare, keys_.size()));
   const auto at =
       engine.Iterate(layout::IntentKey(keys_.front()), layout::IntentsEnd(span().end()));
   intents_ = MergeJoin(*at, keys_, layout::IntentKey, 0);
