@@ -218,6 +218,15 @@ Result<Gate::Decision> Gate::Decide(const txn::Read& read, HybridTime now) {
   timed.set_at(at);
   timed.set_seen(seen);
   COT_ASSIGN(txn::Reply reply, store_.Read(timed));
+  if (reply.result() == txn::Reply::BLOCKED && !read.past() && txn::IsOneKey(read.span())) {
+    // The version that the intent becomes would move this reader too, so waiting gains nothing.
+    COT_ASSIGN(const auto intent, store_.IntentOn(read.span().begin()));
+    const std::uint64_t committed_at = intent ? commits_.CommitTimeOf(*intent) : 0;
+    if (committed_at > at && intent->at() <= seen) {
+      reply = Refused(txn::Reply::LATER).reply;
+      reply.set_at(std::max(seen, committed_at));
+    }
+  }
   reply.set_seen(seen);
   if (read.has_lock() && reply.result() == txn::Reply::DONE) COT_TRY(LockPage(read, now, reply));
   return Answered(std::move(reply), read.span(), at, read.id(), read.reverse());
