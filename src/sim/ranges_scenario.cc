@@ -15,6 +15,7 @@
 
 #include "base/assert.h"
 #include "check/serializable.h"
+#include "clock/wall_interval.h"
 #include "json/writer.h"
 #include "runtime/scope.h"
 #include "sim/etcd_cluster.h"
@@ -52,6 +53,7 @@ struct Run {
     Plan plan;
     plan.seed = seed;
     plan.replicas = 3 + static_cast<std::uint32_t>(random.Below(2));
+    if (repeats_borders) plan.replicas = 3;  // moves of replicas would hold up the merges
     nodes = plan.replicas;
     keyspace::Promise bank{.name = "bank", .partition = keyspace::Partition::kRange};
     bank.redis_database = kBankDatabase;
@@ -64,7 +66,7 @@ struct Run {
   }
   std::int64_t now_ns() { return sim.Now().time_since_epoch().count(); }
 
-  /// One shard splits and merges at the same keys without a pause, so a replica that falls behind
+  /// One shard splits and merges at the same key without a pause, so a replica that falls behind
   /// replays changes that look like the current one.
   const bool repeats_borders;
   Random random;
@@ -79,6 +81,8 @@ struct Run {
   std::vector<std::uint64_t> answered;  ///< of each client
   std::int64_t next_element = 1;
   RangesCoverage covered;
+  std::uint32_t victim = 0;        ///< of the latest fault
+  bool compares_replicas = false;  ///< after the next split, before a merge removes its shard
   bool ready = false, stop = false;
   std::size_t working = 0;
 };
@@ -299,6 +303,7 @@ Task<void> Work(Run* run, World* world, std::uint64_t client) {
   Lists lists(run, world, client);
   bool behind = true;
   while (!run->stop) {
+    while (run->compares_replicas) co_await runtime::Sleep(world->executor(), 100ms);
     const std::uint64_t draw = run->random.Below(10);
     const bool appends = !behind && draw < 4;
     auto operation = draw < 6   ? lists.Operate(appends, behind)
@@ -337,17 +342,42 @@ Task<void> ChangeShards(Run* run, World* world) {
   --run->working;
 }
 
+/// Each replica serves a historical read from its own state, so this finds one that has diverged
+/// even if it never leads.
+Task<void> CompareReplicas(Run* run, World* world) {
+  constexpr Duration kFollowerReadAge = 3500ms;
+  const json::Object request{
+      {"operations", json::Value::Raw(R"([{"op":"scan","from":"","to":""}])")},
+      {"at_ms", clock::MiddleMs(world->WallNow())}};
+  co_await runtime::Sleep(world->executor(), kFollowerReadAge);
+  std::optional<Answer> first;
+  for (std::uint32_t node = 0; node < run->nodes; ++node) {
+    const Answer answer = Read(
+        co_await AskAdmin(world, node, "POST", "/keyspaces/bank/txn", request.text(), kPatience));
+    if (answer.outcome != Outcome::kOk) continue;
+    if (!first) {
+      first = answer;
+      continue;
+    }
+    ++run->covered.compared_scans;
+    if (answer.scanned != first->scanned) {
+      run->problems.push_back(fmt::format("a historical scan returns {} at n{}, and {} elsewhere",
+                                          answer.scanned, node + 1, first->scanned));
+    }
+  }
+}
+
 Task<void> RepeatBorders(Run* run, World* world) {
-  constexpr Duration kChangeTimeout = 300ms;  // a node that is down must not stop the changes
-  for (std::uint64_t step = 0; !run->stop; ++step) {
-    co_await runtime::Sleep(world->executor(), std::chrono::milliseconds(run->random.Below(20)));
-    const auto node = static_cast<std::uint32_t>(run->random.Below(run->nodes));
-    const bool merges = step % 4 >= 2;
-    const json::Object border{{"at", step % 2 == 0 ? "c" : "k"}};
+  for (bool merges = false; !run->stop; merges = !merges) {
+    co_await runtime::Sleep(world->executor(), 1ms);
+    const std::uint32_t node = (run->victim + 1) % run->nodes;
     const auto answer = co_await AskAdmin(
         world, node, "POST", merges ? "/keyspaces/bank/merge" : "/keyspaces/bank/split",
-        border.text(), kChangeTimeout);
+        R"({"at":"c"})", kPatience);
     if (answer && answer->status == 200) ++(merges ? run->covered.merges : run->covered.splits);
+    if (merges || !run->compares_replicas) continue;
+    co_await CompareReplicas(run, world);
+    run->compares_replicas = false;
   }
   --run->working;
 }
@@ -382,6 +412,7 @@ void SetClock(Run& run, runtime::NodeHandle node) {
 void Trouble(Run& run) {
   const auto victim = static_cast<std::uint32_t>(run.random.Below(run.nodes));
   const runtime::NodeHandle node = run.cluster->node(victim);
+  run.victim = victim;
   const std::uint64_t kind = run.random.Below(5);
   if (kind == 0) run.sim.Kill(node, runtime::Death::kMachine);
   if (kind == 1) run.sim.Kill(node, runtime::Death::kPowerOff);
@@ -390,7 +421,12 @@ void Trouble(Run& run) {
     if (i != victim) run.sim.CutBoth(node, run.cluster->node(i));
   }
   if (kind == 4) SetClock(run, node);
-  run.sim.RunFor(std::chrono::milliseconds(run.random.Between(100, 2000)));
+  if (run.repeats_borders) {
+    const std::uint64_t merges = run.covered.merges + 3;
+    run.sim.RunUntil([&] { return run.covered.merges >= merges; }, 10s);
+  }
+  run.sim.RunFor(
+      std::chrono::milliseconds(run.random.Between(100, run.repeats_borders ? 400 : 2000)));
   run.sim.HealAll();
   if (kind == 2) run.sim.Resume(node);
   if (!run.sim.running(node)) run.sim.Restart(node);
@@ -419,6 +455,7 @@ std::vector<std::string> RunRanges(std::uint64_t seed, RangesCoverage* coverage,
       coverage->splits += run.covered.splits;
       coverage->merges += run.covered.merges;
       coverage->scans += run.covered.scans;
+      coverage->compared_scans += run.covered.compared_scans;
       coverage->mgets += run.covered.mgets;
       coverage->watched_transfers += run.covered.watched_transfers;
       coverage->simulated += run.sim.Now() - run.began;
@@ -428,13 +465,21 @@ std::vector<std::string> RunRanges(std::uint64_t seed, RangesCoverage* coverage,
   const bool skewed = run.random.Chance(0.5);
   for (std::uint32_t i = 0; i < run.nodes; ++i) {
     if (skewed) SetClock(run, run.cluster->node(i));
+    // Slow disks make a split last long enough for a node to return during it.
+    if (run.repeats_borders) run.sim.SetDisk(run.cluster->node(i), {.sync_max = 20ms});
     run.sim.Start(run.cluster->node(i), run.cluster->MainOf(i));
   }
   run.sim.Start(run.client, [&](World& world) { return ClientMain(&run, &world); });
   if (!run.sim.RunUntil([&] { return run.ready; }, 60s)) return end("it does not begin");
-  for (int round = 0; round < (run.repeats_borders ? 6 : 2); ++round) {
+  for (int round = 0; round < (run.repeats_borders ? 3 : 2); ++round) {
     run.sim.RunFor(std::chrono::milliseconds(run.random.Below(1000)));
     Trouble(run);
+    if (run.repeats_borders) {
+      run.sim.RunFor(std::chrono::milliseconds(run.random.Below(200)));
+      run.compares_replicas = true;
+      if (!run.sim.RunUntil([&] { return !run.compares_replicas; }, 60s))
+        return end("the replicas are never compared");
+    }
     if (!AllServed(run)) return end("a client is not answered any more");
   }
   run.stop = true;

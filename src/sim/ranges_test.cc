@@ -23,6 +23,7 @@ TEST(Ranges, ClientsSeeOneOrder) {
   EXPECT_GT(coverage.scans, kSeeds);
   EXPECT_GT(coverage.mgets, kSeeds);
   EXPECT_GT(coverage.watched_transfers, kSeeds);
+  EXPECT_GT(coverage.compared_scans, kSeeds / 2);
 }
 
 }  // namespace
