@@ -479,7 +479,7 @@ ControlOutcome Dispatch(ControlData& data, const control::Command& command) {
     case control::Command::kChangeBorder:
       return Apply(data, command.change_border());
     case control::Command::kEndBorderWork:
-      return EndBorderWork(data, ShardId(command.end_border_work()));
+      return EndBorderWork(data, command.end_border_work());
     case control::Command::kLimitRanges:
       return Apply(data, command.limit_ranges());
     case control::Command::kUndrainNode:

@@ -122,7 +122,8 @@ ControlOutcome Apply(ControlData& data, const control::ChangeBorder& command) {
   return Changed();
 }
 
-ControlOutcome EndBorderWork(ControlData& data, ShardId shard) {
+ControlOutcome EndBorderWork(ControlData& data, std::uint64_t shard_and_flag) {
+  const ShardId shard(shard_and_flag & ~kEndsOnlySplit);
   const auto found = data.borders.find(shard);
   if (found == data.borders.end() || found->second.work == Border::Work::kNone) return {};
   if (found->second.work == Border::Work::kSplit) {
@@ -133,6 +134,7 @@ ControlOutcome EndBorderWork(ControlData& data, ShardId shard) {
     }
     return Changed();
   }
+  if ((shard_and_flag & kEndsOnlySplit) != 0) return {};
   Keyspace& keyspace = data.map.keyspaces.find(data.map.KeyspaceOf(shard)->promise.name)->second;
   keyspace.shards.erase(keyspace.shards.Locate(shard));
   keyspace.promise.shards = static_cast<std::uint32_t>(keyspace.shards.size());

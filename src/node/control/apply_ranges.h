@@ -10,8 +10,12 @@ namespace coterie::node {
 /// A new shard, whose keys the one before still has; or a shard that is to go. Errors: kNoKeyspace,
 /// kUnimplemented (it is not partitioned by range), kInvalidArgument, kStaleEpoch.
 ControlOutcome Apply(ControlData& data, const control::ChangeBorder& command);
+/// A flag beside the shard's ID in Command.end_border_work. Without it, a late duplicate of a
+/// split's end would end a merge that has begun since, and remove the shard with its data. Needs
+/// Feature::kIndivisibleShards.
+inline constexpr std::uint64_t kEndsOnlySplit = std::uint64_t{1} << 63U;
 /// The log of the shard before says that this is done.
-ControlOutcome EndBorderWork(ControlData& data, ShardId shard);
+ControlOutcome EndBorderWork(ControlData& data, std::uint64_t shard_and_flag);
 ControlOutcome Apply(ControlData& data, const control::RangeLimits& command);
 
 /// Whether the shard is being split or merged, so that its replicas must stay where they are.

@@ -74,6 +74,20 @@ TEST_F(ShardBorders, ComeAndGo) {
   EXPECT_FALSE(data_.borders.contains(made.id));
 }
 
+// Two successive leaders of a new shard may both report the end of its split.
+TEST_F(ShardBorders, ARepeatedEndOfASplitDoesNotEndAMerge) {
+  ASSERT_EQ(Change("t", false), "");
+  const ShardId right = data_.map.Find("bank")->shards.back().id;
+  control::Command end_split;
+  end_split.set_end_border_work(right.value | kEndsOnlySplit);
+  EXPECT_TRUE(ApplyControl(data_, end_split).changed);
+  ASSERT_EQ(Change("t", true), "");
+  EXPECT_FALSE(ApplyControl(data_, end_split).changed);
+  EXPECT_EQ(Begins(), "'' 'm' 't'");
+  End(right);
+  EXPECT_EQ(Begins(), "'' 'm'");
+}
+
 TEST_F(ShardBorders, AreRefused) {
   EXPECT_EQ(Change("t", false, "other"), Of(ErrorCode::kNoKeyspace));
   EXPECT_EQ(Change("t", false, "main"), Of(ErrorCode::kUnimplemented));

@@ -8,6 +8,7 @@
 #include "base/feature.h"
 #include "keyspace/traits.h"
 #include "node/control/apply.h"
+#include "node/control/apply_ranges.h"
 #include "node/control/expected.h"
 #include "node/control/founding.h"
 
@@ -129,6 +130,8 @@ Status Understands(const control::Command& command, std::uint32_t version) {
   }
   newer = newer || LacksFeatureOfVersion11(command, version);
   if (!HasFeature(version, Feature::kDeadNodes)) newer = newer || command.has_mark_node_dead();
+  if (!HasFeature(version, Feature::kIndivisibleShards))
+    newer = newer || (command.end_border_work() & kEndsOnlySplit) != 0;
   if (!HasFeature(version, Feature::kExpectations))
     newer = newer || IsExpectation(command.change_setting());
   if (!HasFeature(version, Feature::kAnyDoor)) {

@@ -6,8 +6,9 @@
 #include <iterator>
 #include <utility>
 
+#include "base/feature.h"
 #include "coterie/control.pb.h"
-#include "node/control/apply.h"
+#include "node/control/apply_ranges.h"
 #include "node/host/move_rate.h"
 #include "node/route/shard_client.h"
 #include "node/shards/raft_groups.h"
@@ -24,6 +25,22 @@ namespace {
 constexpr Duration kLook = 10ms;
 constexpr Duration kFileLook = 1ms;  // for a file that is written off the reactor
 constexpr Duration kPatience = 2s;
+
+/// Runs on the first reactor. An earlier leader of `right` may have ended the split already.
+runtime::Task<Status> ProposeEndOfSplit(Control* control, const ControlState* state, ShardId right,
+                                        Instant deadline) {
+  const bool has_flag = HasFeature(state->map()->active_version, Feature::kIndivisibleShards);
+  if (!has_flag) {
+    // The command would end a merge too, so it must not rest on an outdated map.
+    COT_CO_TRY(co_await control->Newest(deadline));
+    const auto border = state->borders().find(right);
+    if (border == state->borders().end() || border->second.work != Border::Work::kSplit)
+      co_return Ok();
+  }
+  control::Command command;
+  command.set_end_border_work(right.value | (has_flag ? kEndsOnlySplit : 0));
+  co_return co_await control->ProposeCommand(command.SerializeAsString(), deadline);
+}
 }  // namespace
 
 Border::Work RangeBorders::WorkAt(ShardId right) const {
@@ -95,8 +112,14 @@ runtime::Task<Status> RangeBorders::Split(Place place) {
     // It is best led where its clients have just been.
     if (status.leader == NodeId() && leads) (void)right->group().replica().LeaderToAsk();
     if (!status.leading) co_return Ok();
-    auto ended = co_await EndWork(place.right);
-    co_return ended;
+    const Instant deadline = host_.world.Now() + kPatience;
+    if (control_ != nullptr)
+      co_return co_await ProposeEndOfSplit(proposer_, &state_, place.right, deadline);
+    const auto end_there = [shard = place.right, deadline](const Reactor& first) {
+      const RangeBorders& borders = first.groups->borders();
+      return ProposeEndOfSplit(borders.proposer_, &borders.state_, shard, deadline);
+    };
+    co_return co_await locator_.Ask<void>(0, deadline, end_there);
   }
   if (left == nullptr) co_return Ok();
   if (!left->store().Has(place.begin)) {
