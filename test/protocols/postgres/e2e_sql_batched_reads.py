@@ -22,7 +22,7 @@ def create_tables(pair, parents):
 
 def total(pair, text, counter):
     plan = "\n".join(row[0] for row in answer(pair.ours, f"EXPLAIN ANALYZE {text}")[2])
-    return sum(map(int, re.findall(rf"{counter}: (\d+)", plan))), plan
+    return int(re.search(rf"^{counter}: (\d+)", plan, re.MULTILINE)[1]), plan
 
 
 BATCHED = [text.format(table) for table in ("keyed", "indexed") for text in (
