@@ -30,6 +30,12 @@ double ChanceOfARow(const JoinOrder::Tree& tree) {
   return tree.rows <= 1 && !tree.pipelined ? 0.6 : 1;
 }
 
+/// The cost of a hash join's inputs, if `second` is read only when `first` has a row. Sparing a
+/// whole join does not count, or the most selective input would be joined last.
+double CostInTurn(const JoinOrder::Tree& first, const JoinOrder::Tree& second) {
+  return first.cost + (second.left == nullptr ? ChanceOfARow(first) : 1) * second.cost;
+}
+
 }  // namespace
 
 JoinOrder::JoinOrder(const NodePtr& node, const Goal& goal, Search& search)
@@ -197,8 +203,9 @@ void JoinOrder::Consider(const Tree& left, Set right, Tree* best) {
   if (join.path == nullptr ||
       (!loops && options.hashjoin && join.path->cost > kLookupShareMax * input.path.cost))
     return;
-  join.cost = left.cost + ChanceOfARow(left) * left.rows * join.path->cost +
-              join.rows * cost::kRow +
+  // Only the join's estimate knows that the columns of a composite key go together.
+  const double lookups = loops ? left.rows : std::max(left.rows, join.rows / join.path->rows);
+  join.cost = left.cost + ChanceOfARow(left) * lookups * join.path->cost + join.rows * cost::kRow +
               (loops ? 0 : cost::kRequest + (options.nestloop ? 0 : cost::kDisabled));
   if (best->set == 0 || join.cost < best->cost) *best = join;
 }
@@ -219,9 +226,9 @@ void JoinOrder::ConsiderHash(Tree join, const Tree& right, Tree* best) const {
   }
   const double pairs = keyed ? join.rows : left.rows * right.rows;
   // The cheaper input is read first.
-  const double both = left.cost < right.cost ? left.cost + ChanceOfARow(left) * right.cost
+  const double both = left.cost < right.cost ? CostInTurn(left, right)
                       : join.kind == JoinKind::kInner || join.kind == JoinKind::kSemi
-                          ? right.cost + ChanceOfARow(right) * left.cost
+                          ? CostInTurn(right, left)
                           : right.cost + left.cost;
   const double common = both + pairs * (cost::kRow + tests) +
                         (keyed && !search_.rewriter().options.hashjoin ? cost::kDisabled : 0);

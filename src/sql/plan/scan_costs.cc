@@ -118,6 +118,14 @@ void SetInvertedCost(const AccessContext& context, ScanChoice* choice) {
     choice->rank += taken * (cost::kRow + (cost::kComparison * std::log2(taken + 1)));
 }
 
+/// In a table that exceeds the processor's caches, each lookup waits for memory several times,
+/// while a scan costs the same for each row.
+double CacheMissFactor(double table_rows) {
+  constexpr double kCachedRows = 100'000, kForTenfold = 0.75, kFactorMax = 2.5;
+  return std::min(1 + kForTenfold * std::log10(std::max(table_rows / kCachedRows, 1.0)),
+                  kFactorMax);
+}
+
 /// `fetched`: the entries that pass the entry conditions.
 void SetCost(const AccessContext& context, double fetched, ScanChoice* choice) {
   const ScanRequest& request = context.request;
@@ -138,13 +146,15 @@ void SetCost(const AccessContext& context, double fetched, ScanChoice* choice) {
     work += choice->is_secondary() ? choice->entries * kSentEntry : sent * cost::kFetchedRow;
   }
   if (fetches) work += fetched * (cost::kLookup - cost::kFetchedRow);
-  if (batched) work *= cost::kJoinLookupFactor;
+  const double factor = batched ? cost::kJoinLookupFactor *
+                                      CacheMissFactor(context.estimator.RowsOf(*request.scan.table))
+                                : 1;
+  work *= factor;
   const double taken = RowsTaken(context, *choice);
   const double sharers = batched ? std::min(request.batch, kRowsOfRequest) : 1;
-  choice->cost =
-      (fetches ? 2 : 1) * cost::kRequest / sharers +
-      std::max(work * taken / std::max(choice->rows, 1.0),
-               batched ? cost::kJoinLookupFactor * (unique ? cost::kLookup : cost::kSeek) : 0);
+  choice->cost = (fetches ? 2 : 1) * cost::kRequest / sharers +
+                 std::max(work * taken / std::max(choice->rows, 1.0),
+                          batched ? factor * (unique ? cost::kLookup : cost::kSeek) : 0);
   if (!(choice->is_sequential() ? context.options.seqscan : context.options.indexscan))
     choice->cost += cost::kDisabled;
   choice->rank = choice->cost + (choice->reads_all_rows() ? kUnboundedHandicap : 0);
