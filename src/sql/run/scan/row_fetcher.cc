@@ -136,7 +136,12 @@ Task<SqlStatus> RowFetcher::FetchRows(std::span<const Row> bases) {
 
 Task<SqlStatus> RowFetcher::GetRows() {
   constexpr std::size_t kCachedRowOverheadBytes = 96;
-  const bool caches = join_.condition != nullptr;
+  // Most joins fetch each row once, so the cache stays small until one of its rows comes again.
+  static constexpr Knob kTrialRows("sql.lookup_cache_trial_rows", 2000, 2);
+  const auto is_cached = [this](const FoundRecord& one) { return cache_.contains(one.row_key); };
+  const bool caches =
+      join_.condition != nullptr && (has_cache_hits_ || cache_.size() < kTrialRows.value() ||
+                                     std::ranges::any_of(records_, is_cached));
   if (cache_bytes_ > kLookupCacheBytes.value() || x_.IsPressed(cache_bytes_)) {
     cache_.clear();
     cache_bytes_ = 0;
@@ -147,6 +152,7 @@ Task<SqlStatus> RowFetcher::GetRows() {
     if (caches) {
       const auto [entry, is_new] = cache_.try_emplace(record.row_key);
       cached.push_back(&entry->second);
+      has_cache_hits_ = has_cache_hits_ || !is_new;
       if (!is_new) continue;
       missing.push_back(&entry->second);
     }

@@ -87,6 +87,7 @@ class RowFetcher {
   // Of a join: the rows that were fetched, by their keys.
   std::unordered_map<std::string, std::optional<std::string>> cache_;
   std::size_t cache_bytes_ = 0;
+  bool has_cache_hits_ = false;
 };
 
 }  // namespace coterie::sql
