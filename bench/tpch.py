@@ -174,7 +174,7 @@ def measure(server: str, scale: str, home: Path, options: argparse.Namespace) ->
             load(cursor, generate(options.downloads, scale))
             cursor.execute("VACUUM ANALYZE" if server == "postgresql" else "ANALYZE")
             loaded.touch()
-        settle(system)
+        settle(system, seconds=600)  # after a load of scale 1, shards move between reactors for minutes
         cursor.execute(f"SET statement_timeout = '{options.timeout}s'; SELECT pg_backend_pid()")
         pid = int(cursor.fetchone()[0]) if server == "postgresql" else system.pids[0]
         for number in options.queries:
