@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Correlated subqueries read for many rows in one request, and give PostgreSQL's results and errors."""
+"""Correlated subqueries and joins read for many rows in one request, and give PostgreSQL's results and errors."""
 
 import re
 
@@ -84,6 +84,31 @@ def prefetched_rows_are_those_of_the_snapshot():
                 pair.compare(text)
 
 
+def joins_do_no_needless_work():
+    with servers() as pair:
+        pair.prepare("""CREATE TABLE region AS SELECT g id, 'r' || g AS name FROM generate_series(0, 4) g;
+            CREATE TABLE nation AS SELECT g id, g % 5 region FROM generate_series(0, 24) g;
+            CREATE TABLE offer AS SELECT g id, g / 4 part, g % 97 seller, g % 25 nation FROM generate_series(0, 999) g;
+            CREATE TABLE sale AS SELECT part, seller, g amount FROM offer, generate_series(1, 20) g;
+            ALTER TABLE offer ADD PRIMARY KEY (part, seller); CREATE INDEX ON sale (part, seller);
+            ANALYZE region, nation, offer, sale""")
+        sales = "SELECT sum(amount) FROM offer o JOIN sale USING (part, seller)"
+        text = f"{sales} JOIN nation n ON n.id = nation JOIN region r ON r.id = region WHERE name = 'r1'"
+        pair.prepare(text)
+        plan = total(pair, text, "Rows Read")[1]
+        joined = sorted(map(int, re.findall(r"(?:Join|Loop) .* rows=(\d+) loops", plan)))
+        claim(joined == [5, 200, 4000], "an input of one row is joined first", plan)
+        text = f"{sales} WHERE id < 800"
+        pair.prepare(text)
+        requests, plan = total(pair, text, "Shard Requests")
+        claim(requests <= 15, "most of a table is not looked up by a composite key", plan)
+        pair.prepare("SET enable_hashjoin = off; SET enable_seqscan = off")
+        text = "SELECT sum(amount) FROM generate_series(0, 999) g LEFT JOIN sale ON part = g % 100"
+        pair.prepare(text)
+        rows, plan = total(pair, text, "Rows Read")
+        claim(rows <= 3 * 8000, "a join reads each of 8,000 entries once, and its row at most twice", plan)
+
+
 if __name__ == "__main__":
     run_beside_postgres()
-    main(subqueries_share_requests, prefetched_rows_are_those_of_the_snapshot)
+    main(subqueries_share_requests, prefetched_rows_are_those_of_the_snapshot, joins_do_no_needless_work)
