@@ -8,6 +8,7 @@
 #include "sql/logical/properties.h"
 #include "sql/plan/costs.h"
 #include "sql/rewrite/rules.h"
+#include "sql/types/forms.h"
 
 namespace coterie::sql {
 
@@ -34,6 +35,37 @@ double ChanceOfARow(const JoinOrder::Tree& tree) {
 /// whole join does not count, or the most selective input would be joined last.
 double CostInTurn(const JoinOrder::Tree& first, const JoinOrder::Tree& second) {
   return first.cost + (second.left == nullptr ? ChanceOfARow(first) : 1) * second.cost;
+}
+
+/// What an inner hash join saves because the shards of `probe` send only the rows that may match
+/// (run/join/runtime_filter.h).
+double SavedByRuntimeFilter(const JoinGraph& graph, Estimator& estimator,
+                            const JoinOrder::Tree& join, const JoinOrder::Tree& build,
+                            const JoinOrder::Tree& probe) {
+  // A short scan may be over before the filter exists, and many keys make the filter inexact.
+  constexpr double kProbedRowsMin = 100'000, kKeysMax = 200'000;
+  if (join.kind != JoinKind::kInner || probe.left != nullptr || probe.pipelined ||
+      probe.rows < std::max(kProbedRowsMin, 2 * join.rows) || build.rows > kKeysMax) {
+    return 0;
+  }
+  const JoinGraph::Input& input = graph.inputs()[JoinGraph::FirstOf(probe.set)];
+  const logical::Node& node =
+      input.node->kind == logical::Kind::kFilter ? *input.node->input() : *input.node;
+  if (input.kind != JoinKind::kInner || node.kind != logical::Kind::kScan ||
+      node.scan->tree != nullptr ||
+      probe.cost < estimator.RowsOf(*node.scan->table) + probe.rows * cost::kFetchedRow) {
+    return 0;
+  }
+  const auto is_filtered = [&](const JoinGraph::Predicate& one) {
+    const bool first = one.first_side == probe.set;
+    if ((!first && one.second_side != probe.set) || !JoinGraph::Includes(join.set, one.inputs))
+      return false;
+    const Form form = FormOf(one.condition->compared);
+    return one.condition->arguments[first ? 0 : 1]->kind == Expr::Kind::kSlot &&
+           (form == Form::kInteger || form == Form::kText || form == Form::kPaddedText);
+  };
+  if (std::ranges::none_of(graph.predicates(), is_filtered)) return 0;
+  return (probe.rows - join.rows) * (cost::kFetchedRow + cost::kHashProbe - cost::kCondition);
 }
 
 }  // namespace
@@ -232,12 +264,17 @@ void JoinOrder::ConsiderHash(Tree join, const Tree& right, Tree* best) const {
                           : right.cost + left.cost;
   const double common = both + pairs * (cost::kRow + tests) +
                         (keyed && !search_.rewriter().options.hashjoin ? cost::kDisabled : 0);
+  const auto hashing = [&](const Tree& build, const Tree& probe) {
+    return build.rows * cost::kHashBuild + probe.rows * cost::kHashProbe -
+           ChanceOfARow(build) *
+               SavedByRuntimeFilter(graph_, search_.rewriter().estimator, join, build, probe);
+  };
   join.right = &right;
-  join.cost = common + right.rows * cost::kHashBuild + left.rows * cost::kHashProbe;
+  join.cost = common + hashing(right, left);
   if (best->set == 0 || join.cost < best->cost) *best = join;
   if (left.pipelined || (graph_.is_pinned() && join.kind != JoinKind::kFull)) return;
   join.swapped = true;
-  join.cost = common + left.rows * cost::kHashBuild + right.rows * cost::kHashProbe;
+  join.cost = common + hashing(left, right);
   if (join.cost < best->cost) *best = join;
 }
 

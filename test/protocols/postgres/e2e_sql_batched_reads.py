@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
 """Correlated subqueries and joins read for many rows in one request, and give PostgreSQL's results and errors."""
 
+import itertools
 import re
 
 from demo_cluster import claim, main
@@ -109,6 +110,28 @@ def joins_do_no_needless_work():
         claim(rows <= 3 * 8000, "a join reads each of 8,000 entries once, and its row at most twice", plan)
 
 
+def runtime_filters_spare_lookups():
+    with servers() as pair:
+        create_tables(pair, PARENTS)
+        pair.prepare("CREATE TABLE chosen AS SELECT generate_series(1, 97, 10) v; ANALYZE chosen")
+        joined = """SELECT p.id, c.n FROM p {} JOIN keyed c ON c.p = p.k
+                    AND c.v >= (SELECT min(v) FROM indexed i WHERE (i.p, i.n) = (c.p, c.n))
+                    WHERE p.id < 40 AND {} (SELECT FROM chosen WHERE v = {}.v) ORDER BY 1, 2"""
+        for words in itertools.product(("", "LEFT"), ("EXISTS", "NOT EXISTS"), "pc"):
+            pair.prepare(joined.format(*words))
+        text = """SELECT v FROM chosen WHERE v IN (SELECT c.v FROM p JOIN keyed c ON c.p = p.k WHERE p.id < 60
+                  AND c.v >= (SELECT avg(v) FROM indexed i WHERE i.p = c.p)) ORDER BY v"""
+        pair.prepare(text)
+        plan = total(pair, text, "Rows Read")[1]
+        runs = int(re.search(r" Aggregate .* loops=(\d+)", plan)[1])
+        claim("Nested Loop" in plan and runs <= 20, "a subquery runs only for the rows that the hash join may keep", plan)
+        pair.prepare("CREATE TABLE big AS SELECT g % 100 k, g v FROM generate_series(1, 110000) g; CREATE INDEX ON big (k); ANALYZE big")
+        text = "SELECT sum(big.v) FROM chosen JOIN big ON k = chosen.v"
+        pair.prepare(text)
+        requests, plan = total(pair, text, "Shard Requests")
+        claim("Seq Scan on big" in plan and requests <= 20, "a filtered scan replaces the lookups of a tenth of a large table", plan)
+
+
 if __name__ == "__main__":
     run_beside_postgres()
-    main(subqueries_share_requests, prefetched_rows_are_those_of_the_snapshot, joins_do_no_needless_work)
+    main(subqueries_share_requests, prefetched_rows_are_those_of_the_snapshot, joins_do_no_needless_work, runtime_filters_spare_lookups)

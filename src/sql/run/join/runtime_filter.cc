@@ -39,6 +39,13 @@ const TableScan* ScanFilling(const Plan& step, int place) {
   }
   if (const auto* const filter = dynamic_cast<const Filter*>(&step))
     return AnyCallsVolatile(filter->condition) ? nullptr : ScanFilling(*filter->inner, place);
+  if (const auto* const loop = dynamic_cast<const LoopJoin*>(&step)) {
+    const auto* const right = dynamic_cast<const TableScan*>(loop->right.get());
+    if (right == nullptr || AnyCallsVolatile(right->condition) || AnyCallsVolatile(loop->condition))
+      return nullptr;
+    const TableScan* const left = ScanFilling(*loop->left, place);
+    return left != nullptr || loop->kind != JoinKind::kInner ? left : ScanFilling(*right, place);
+  }
   const auto* const join = dynamic_cast<const HashJoin*>(&step);
   if (join == nullptr || !FollowsLeft(join->kind) || AnyCallsVolatile(join->condition) ||
       AnyCallsVolatile(join->left_keys) || AnyCallsVolatile(join->right_keys)) {
@@ -47,6 +54,12 @@ const TableScan* ScanFilling(const Plan& step, int place) {
   const TableScan* const left = ScanFilling(*join->left, place);
   if (left != nullptr || join->kind != JoinKind::kInner) return left;
   return ScanFilling(*join->right, place);
+}
+
+std::uint64_t HashForFilter(Form form, const Datum& value) {
+  if (form == Form::kInteger) return bloom::HashOf(value.integer());
+  const std::string_view text = value.text();
+  return bloom::HashOf(form == Form::kText ? text : WithoutBlanks(text));
 }
 
 }  // namespace
@@ -86,12 +99,7 @@ void RuntimeFilter::Add(const Row& keys) {
   for (Key& key : keys_) {
     const Datum& value = keys[key.position];
     if (value.is_null() || key.hashes.size() > kFilterKeysMax.value()) continue;
-    if (key.form == Form::kInteger) {
-      key.hashes.push_back(bloom::HashOf(value.integer()));
-    } else {
-      const std::string_view text = value.text();
-      key.hashes.push_back(bloom::HashOf(key.form == Form::kText ? text : WithoutBlanks(text)));
-    }
+    key.hashes.push_back(HashForFilter(key.form, value));
   }
 }
 
@@ -110,6 +118,15 @@ const RuntimeFilter::Key* RuntimeFilter::PublishedFor(const TableScan& scan,
                                                       const Execution& execution) {
   const auto found = execution.shared.find(&scan);
   return found == execution.shared.end() ? nullptr : static_cast<const Key*>(found->second);
+}
+
+bool RuntimeFilter::Passes(const Key* first, const Row& row) {
+  for (const Key* key = first; key != nullptr; key = key->next) {
+    const Datum& value = row[static_cast<std::size_t>(key->scan->places[key->column])];
+    if (!value.is_null() && !bloom::MayContain(key->filter, HashForFilter(key->form, value)))
+      return false;
+  }
+  return true;
 }
 
 }  // namespace coterie::sql

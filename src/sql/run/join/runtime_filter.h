@@ -38,6 +38,8 @@ class RuntimeFilter {
   };
   /// The one that was published last for the scan; null: none.
   static const Key* PublishedFor(const TableScan& scan, const Execution& execution);
+  /// Whether a wide row of their scan passes `first` and the keys that follow it.
+  static bool Passes(const Key* first, const Row& row);
 
  private:
   Execution& x_;

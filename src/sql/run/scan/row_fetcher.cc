@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "sql/catalog/layout.h"
+#include "sql/run/join/runtime_filter.h"
 #include "sql/run/large_rows.h"
 #include "sql/run/row_version.h"
 #include "sql/scoped_assign.h"
@@ -58,6 +59,7 @@ std::size_t RowFetcher::next_tag() const {
 Task<SqlStatus> RowFetcher::Next(std::span<const Row> bases, Rows* out) {
   if (next_record_ == records_.size() && !done()) COT_CO_TRY(co_await FetchRows(bases));
   const std::size_t first = next_record_;
+  const RuntimeFilter::Key* const filters = RuntimeFilter::PublishedFor(plan_, x_);
   for (std::size_t bytes = 0; next_record_ < records_.size() && !x_.EndsBatch(bytes);) {
     FoundRecord record = std::move(records_[next_record_++]);
     if (record.tag == matched_tag_) continue;
@@ -75,6 +77,7 @@ Task<SqlStatus> RowFetcher::Next(std::span<const Row> bases, Rows* out) {
     }
     BeginRow(bases, record.tag);
     COT_CO_TRY(plan_.covered ? DecodeIndexEntry(record.value) : DecodeRow(record));
+    if (filters != nullptr && !RuntimeFilter::Passes(filters, row_)) continue;
     // It comes first, because it may be what keeps the other conditions from failing.
     if (rechecks) {
       if (!TryTest(plan_.recheck))
@@ -238,12 +241,15 @@ SqlStatus RowFetcher::DecodeFollowing(std::span<const Row> bases) {
   constexpr std::size_t kBytesMax = 128U << 10;
   const ScopedAssign<Row> current(row_, {});
   following_.clear();
+  const RuntimeFilter::Key* const filters = RuntimeFilter::PublishedFor(plan_, x_);
   std::size_t bytes = 0;
   for (const FoundRecord& record : std::span(records_).subspan(next_record_)) {
     bytes += record.value.size();
     if (bytes > kBytesMax || (!plan_.covered && IsLargeRow(record.value))) break;
     row_ = bases[record.tag];
     COT_TRY(plan_.covered ? DecodeIndexEntry(record.value) : DecodeRow(record));
+    // No subquery will run for it, and NULLs give no span to prefetch.
+    if (!RuntimeFilter::Passes(filters, row_)) row_.assign(row_.size(), Datum());
     following_.push_back(std::exchange(row_, {}));
   }
   following_end_ = next_record_ + following_.size();
