@@ -1,10 +1,12 @@
 #include "storage/packed/block_map.h"
 
 #include <algorithm>
+#include <bit>
 #include <iterator>
 #include <utility>
 
 #include "base/assert.h"
+#include "base/coding.h"
 #include "storage/packed/block_editor.h"
 #include "storage/packed/mutant.h"
 
@@ -20,17 +22,47 @@ bool IsSmallBlock(const CachedBlock& block) {
 BlockMap::BlockMap(std::shared_ptr<PackedMemory> memory, std::string lower, std::string upper)
     : memory_(std::move(memory)), lower_(std::move(lower)), upper_(std::move(upper)) {}
 
+BlockMap::KeyHead BlockMap::HeadOfKey(std::string_view key) {
+  std::array<char, sizeof(KeyHead)> bytes{};
+  key.copy(bytes.data(), bytes.size());
+  KeyHead head{};
+  for (std::size_t i = 0; i < head.size(); ++i)
+    head[i] = std::byteswap(LoadFixed64(bytes.data() + (i * sizeof(std::uint64_t))));
+  return head;
+}
+
+BlockMap::Hint* BlockMap::HintFor(std::string_view key) {
+  const auto after = std::ranges::upper_bound(hints_, HeadOfKey(key), {}, &Hint::head);
+  return after == hints_.begin() ? nullptr : &*std::prev(after);
+}
+
+void BlockMap::RebuildHints() {
+  hints_.clear();
+  hints_.reserve(blocks_.size());
+  for (auto place = blocks_.begin(); place != blocks_.end(); ++place) {
+    const KeyHead head = HeadOfKey(place->first);
+    if (hints_.empty() || hints_.back().head != head)
+      hints_.push_back({.head = head, .place = place});
+  }
+  tree_hits_ = 0;
+  has_new_blocks_ = false;
+}
+
 BlockMap::Place BlockMap::Locate(std::string_view position, ReadDirection direction) {
   const auto contains = [&](Place place) {
     return KeyInterval{.lower = place->first, .upper = place->second.upper}.Contains(position,
                                                                                      direction);
   };
   if (last_found_ != blocks_.end() && contains(last_found_)) return last_found_;
+  const Hint* const hint = HintFor(position);
+  if (hint != nullptr && hint->place != blocks_.end() && contains(hint->place))
+    return last_found_ = hint->place;
   auto place = direction == ReadDirection::kForward ? blocks_.upper_bound(position)
                                                     : blocks_.lower_bound(position);
   if (place == blocks_.begin()) return blocks_.end();
   --place;
   if (!contains(place)) return blocks_.end();
+  if (has_new_blocks_ && ++tree_hits_ > blocks_.size()) RebuildHints();
   return last_found_ = place;
 }
 
@@ -77,6 +109,7 @@ BlockMap::Place BlockMap::Emplace(std::string lower, std::string upper,
                                   std::shared_ptr<PackedBlock> records) {
   const auto [place, is_new] = blocks_.try_emplace(std::move(lower));
   COT_ASSERT(is_new && place->first < upper);
+  has_new_blocks_ = true;
   place->second = {
       .map = this, .lower = place->first, .upper = std::move(upper), .records = std::move(records)};
   return place;
@@ -84,6 +117,12 @@ BlockMap::Place BlockMap::Emplace(std::string lower, std::string upper,
 
 BlockMap::Place BlockMap::Erase(Place place) {
   if (last_found_ == place) last_found_ = blocks_.end();
+  if (hints_.capacity() > 2 * blocks_.size()) {
+    hints_ = std::vector<Hint>();
+    has_new_blocks_ = true;
+  }
+  if (Hint* const hint = HintFor(place->first); hint != nullptr && hint->place == place)
+    hint->place = blocks_.end();
   memory_->Remove(place->second);
   return blocks_.erase(place);
 }

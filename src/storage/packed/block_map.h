@@ -1,5 +1,6 @@
 #pragma once
 
+#include <array>
 #include <cstdint>
 #include <functional>
 #include <map>
@@ -70,6 +71,17 @@ class BlockMap {
   using Blocks = std::map<std::string, CachedBlock, std::less<>>;
   using Place = Blocks::iterator;
 
+  /// The first bytes of a key, as numbers in the same order.
+  using KeyHead = std::array<std::uint64_t, 3>;
+  struct Hint {
+    KeyHead head;  ///< of the block's lower bound
+    Place place;   ///< the end: it has been erased
+  };
+
+  static KeyHead HeadOfKey(std::string_view key);
+  /// The last one whose head is not above the key's, or null.
+  Hint* HintFor(std::string_view key);
+  void RebuildHints();
   Place Locate(std::string_view position, ReadDirection direction);
   Place FirstEndingAfter(std::string_view key);
   Place Emplace(std::string lower, std::string upper, std::shared_ptr<PackedBlock> records);
@@ -86,6 +98,11 @@ class BlockMap {
   const std::string upper_;
   Blocks blocks_;
   Place last_found_ = blocks_.end();
+  // A search of the tree waits for memory twice at each level, so a flat array is tried first. Its
+  // heads are distinct, and it lacks the blocks that were added since it was built.
+  std::vector<Hint> hints_;
+  std::size_t tree_hits_ = 0;  // since then
+  bool has_new_blocks_ = false;
   std::vector<std::shared_ptr<Fence>> fences_;
 };
 

@@ -14,8 +14,8 @@ namespace {
 
 /// Tests evict blocks with little data.
 constexpr Knob kPackedBytesMax("storage.packed_bytes", SIZE_MAX, 32U << 10);
-/// The nodes of the map and the queue.
-constexpr std::size_t kCachedBlockOverhead = sizeof(CachedBlock) + 128;
+/// The nodes of the map and the queue, and its hint.
+constexpr std::size_t kCachedBlockOverhead = sizeof(CachedBlock) + 160;
 
 /// The lowest hash of its keys. Two loads seldom have the same bounds, but they share this with a
 /// probability that equals their overlap.
