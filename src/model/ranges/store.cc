@@ -12,6 +12,7 @@
 #include "model/ranges/runs.h"
 #include "model/ranges/version_sweep.h"
 #include "storage/nonblocking_read.h"
+#include "storage/packed/eviction.h"
 #include "txn/range_removal.h"
 #include "txn/routes.h"
 
@@ -78,6 +79,18 @@ Result<txn::Reply> Store::Judge(const txn::Write& write, std::uint64_t at) const
   return Applier(*engine_, lookups_, meta).Judge(write, at);
 }
 
+namespace {
+/// The versions of a dropped table stay for the history period, and their blocks would keep those
+/// of live tables on probation. A transaction's deletion may have live keys in its span.
+void EvictIfDropped(storage::Engine& packed, const storage::Batch::Change& change) {
+  if (change.kind != storage::Batch::Kind::kPut || !change.value.empty()) return;
+  if (const auto tombstone = layout::ParseTombstone(change.key)) {
+    storage::EvictPacked(packed, kv::layout::KeyPrefix(tombstone->begin),
+                         layout::VersionsEnd(tombstone->end));
+  }
+}
+}  // namespace
+
 Status Store::Write(storage::Batch batch, txn::ShardMeta meta) {
   COT_ASSERT(!ingesting_);
   only_ingested_ = false;
@@ -91,6 +104,7 @@ Status Store::Write(storage::Batch batch, txn::ShardMeta meta) {
       purge_from_ = change.key;
     // A deletion that is resolved late may be older than the tombstone that is being swept.
     if (change.key[0] == layout::kTombstones) swept_upto_.clear();
+    if (packed_ != nullptr) EvictIfDropped(*packed_, change);
     if (follower_ == nullptr || change.kind != storage::Batch::Kind::kPut) continue;
     if (layout::KeyOfIntent(change.key)) follower_->OnIntent(change.key, change.value);
   }

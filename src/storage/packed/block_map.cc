@@ -127,6 +127,11 @@ BlockMap::Place BlockMap::Erase(Place place) {
   return blocks_.erase(place);
 }
 
+void BlockMap::DropOverlapping(KeyInterval keys) {
+  auto place = FirstEndingAfter(keys.lower);
+  while (place != blocks_.end() && place->first < keys.upper) place = Erase(place);
+}
+
 void BlockMap::Clear() {
   while (!blocks_.empty()) Erase(blocks_.begin());
 }

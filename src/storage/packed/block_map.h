@@ -65,6 +65,7 @@ class BlockMap {
   /// Drops the blocks that the records will change. Null: none of them is in the space.
   std::shared_ptr<Fence> FenceOff(const SortedRecords& records);
   void Drop(CachedBlock& block) { Erase(blocks_.find(block.lower)); }
+  void DropOverlapping(KeyInterval keys);
   void Clear();
 
  private:

@@ -2,6 +2,7 @@
 
 #include <utility>
 
+#include "storage/packed/eviction.h"
 #include "storage/packed/iterator.h"
 #include "storage/packed/mutant.h"
 #include "storage/packed_cache.h"
@@ -100,6 +101,8 @@ class PackedEngine final : public Engine {
     return stored_.ApproximateBytes(lower, upper);
   }
 
+  void Evict(KeyInterval keys) { source_.blocks.DropOverlapping(keys); }
+
  private:
   void DetachIterators() {
     if (COT_PACKED_MUTANT(kIteratorSeesLaterWrites)) return;
@@ -135,6 +138,10 @@ std::unique_ptr<Engine> WithPackedCache(Engine& stored, std::shared_ptr<PackedMe
                                         std::string lower, std::string upper) {
   return std::make_unique<PackedEngine>(stored, std::move(memory), std::move(lower),
                                         std::move(upper));
+}
+
+void EvictPacked(Engine& cached, std::string_view lower, std::string_view upper) {
+  dynamic_cast<PackedEngine&>(cached).Evict({.lower = lower, .upper = upper});
 }
 
 }  // namespace coterie::storage
