@@ -121,7 +121,7 @@ class PackedEngine final : public Engine {
         continue;
       }
       blocks.memory().CountReads(1);
-      source_.credit.OnHit();
+      source_.credit.OnLookupHit(blocks.memory());
       const bool exists = at < records.size() && RecordBeginsWith(records, at, prefix);
       return {.block = &records, .begin = at, .at = at, .end = exists ? at + 1 : at};
     }

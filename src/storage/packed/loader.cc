@@ -83,6 +83,12 @@ BlockLoader::Loaded BlockLoader::ReadBlock(KeyInterval keys, ReadDirection direc
   return loaded;
 }
 
+// While loads displace nothing, a hit may cost as much as a miss: its seek and its credit.
+// Otherwise a table would load ever more slowly as its misses become rare.
+void LoadCredit::OnLookupHit(const PackedMemory& memory) {
+  Earn(memory.HasRoom() ? 2 * static_cast<std::int64_t>(kStepsOfSeek) : kForHit);
+}
+
 bool LoadCredit::OnMiss(const Engine& stored, BlockMap& blocks, std::string_view position,
                         ReadDirection direction, KeyInterval reader_bounds) {
   Earn(kStepsOfSeek);

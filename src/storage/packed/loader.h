@@ -52,6 +52,8 @@ class BlockLoader {
 class LoadCredit {
  public:
   void OnHit() { Earn(kForHit); }
+  /// For the lookup of one key.
+  void OnLookupHit(const PackedMemory& memory);
   /// Returns whether it has tried a load. `position` does not refer to the map's blocks.
   bool OnMiss(const Engine& stored, BlockMap& blocks, std::string_view position,
               ReadDirection direction, KeyInterval reader_bounds = {});
