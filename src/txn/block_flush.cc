@@ -43,6 +43,12 @@ void SetLockedItem(std::string_view key, const PackedMutation& packed, Item& ite
   item.set_absent(!packed.held);
 }
 
+bool IsSameDeletion(const PackedMutation& a, const PackedMutation& b) {
+  return a.removed && b.removed && a.held == b.held && a.number == b.number &&
+         a.writer == b.writer && a.since == b.since && a.grant == b.grant &&
+         a.departures == b.departures && a.value == b.value;
+}
+
 }  // namespace
 
 bool FlushedBlocks::FollowUp::AddEntry(Request& request) const {
@@ -98,6 +104,7 @@ Transaction::WriteIterator Transaction::FillBlock(WriteIterator first, std::stri
   const auto prefix = std::string_view(first->first).substr(0, options_.sizes.block_prefix_bytes);
   BlockBuilder block;
   std::string packed;
+  PackedMutation last;
   std::size_t keys = 0;
   auto at = first;
   for (; at != writes_.all().end() && keys < kFlushBlockKeysMax &&
@@ -118,8 +125,12 @@ Transaction::WriteIterator Transaction::FillBlock(WriteIterator first, std::stri
       mutation.grant = locked->second.grant;
       blocks_.has_locks = true;
     }
-    packed.clear();
-    AppendPackedMutation(mutation, packed);
+    // The deletions of one statement differ only in their keys.
+    if (keys == 0 || !IsSameDeletion(mutation, last)) {
+      packed.clear();
+      AppendPackedMutation(mutation, packed);
+      last = mutation;
+    }
     block.Add(key, packed);
     // This flush sends the key even if the block turns out too small.
     oldest_flushed_ =

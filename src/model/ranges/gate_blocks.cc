@@ -51,7 +51,9 @@ Result<std::optional<Gate::Decision>> Gate::InspectBlock(const txn::Write& write
   const txn::Id& id = write.owner().id();
   const bool has_writers = IsUnsettled(write.block_span(), UINT64_MAX);
   const bool has_holders = locks_.HasOthersIn(write.block_span(), id);
+  std::string_view passed;  // the last entry's value, if its key did not matter
   for (txn::BlockReader reader(write.block()); reader.Next();) {
+    if (!passed.empty() && reader.value() == passed) continue;
     const std::string_view key = reader.key();
     const auto mutation = txn::ParsePackedMutation(reader.value());
     if (!mutation) return Fail(ErrorCode::kMalformed, "a block of mutations");
@@ -65,6 +67,7 @@ Result<std::optional<Gate::Decision>> Gate::InspectBlock(const txn::Write& write
       return BlockVerdict(txn::Reply::BY_KEY);
     if (mutation->since != 0 && (mutation->held || mutation->since < store_.newest().value))
       unchecked = true;
+    if (!has_writers && !has_holders && mutation->grant.empty()) passed = reader.value();
   }
   return std::nullopt;
 }

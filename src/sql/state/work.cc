@@ -450,7 +450,9 @@ SqlStatus Work::Write(std::string key, std::optional<std::string> value,
       return {};
     }
   }
-  COT_ASSIGN(node::OpenTransaction* const transaction, Open());
+  // A buffered write needs no deadline, and the next flush notices a dropped database.
+  if (!streams_ || over_ || transaction_ == nullptr) COT_TRY(Open());
+  node::OpenTransaction* const transaction = transaction_.get();
   BeginWrite(*transaction);
   if (key.size() == 2 && value && key == VersionKey()) {
     catalog::Version version;
