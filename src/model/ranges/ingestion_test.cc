@@ -190,7 +190,7 @@ class IngestShard {
 };
 
 // Claim: a block takes one write of the engine beside its file, however many keys it has, and a
-// flush only if another kind of command came before it.
+// flush only after a command that is neither a block nor a heartbeat.
 TEST(Ingestion, ABlockCostsOneFileAndOneWrite) {
   IngestShard shard;
   IngestedRows rows;
@@ -198,6 +198,9 @@ TEST(Ingestion, ABlockCostsOneFileAndOneWrite) {
   ASSERT_EQ(shard.Ask(shard.Block(rows)).result(), Reply::DONE);
   EXPECT_EQ(shard.leader_engine.live.writes, 2U);
   EXPECT_EQ(RowsOfStore(shard.leader, shard.now), rows);
+  Request beat;
+  *beat.mutable_beat()->mutable_owner() = shard.Block(rows, 1).ingest().intent().owner();
+  ASSERT_EQ(shard.Ask(beat).state(), txn::PENDING);
   shard.Ask(shard.Block({{"b", "v"}}));
   EXPECT_EQ(shard.leader_engine.flushes, 1);
   shard.Put("c", "v");

@@ -151,6 +151,8 @@ Result<std::vector<std::unique_ptr<model::StateMachine::Answer>>> Store::Apply(
   Applier applier(*engine_, lookups_, meta, follower_ == nullptr ? nullptr : &written);
   google::protobuf::Arena arena;
   txn::Request& request = *google::protobuf::Arena::CreateMessage<txn::Request>(&arena);
+  // A heartbeat touches only its transaction's record, so it may be replayed over ingested files.
+  bool needs_no_flush = only_ingested_;
   for (const Command& command : commands) {
     const auto size = static_cast<int>(command.payload.size());
     if (!request.ParseFromArray(command.payload.data(), size)) {
@@ -163,6 +165,7 @@ Result<std::vector<std::unique_ptr<model::StateMachine::Answer>>> Store::Apply(
     // It goes by what is in the engine, and so do those behind it.
     const bool removes_span = txn::RemovedBy(request.write()).has_value();
     if (removes_span && !answers.empty()) break;
+    needs_no_flush = needs_no_flush && request.has_beat();
     upto = command.index;
     upto_term = command.term;
     COT_ASSIGN(txn::Reply reply, applier.Run(request));
@@ -179,6 +182,7 @@ Result<std::vector<std::unique_ptr<model::StateMachine::Answer>>> Store::Apply(
   meta.set_term(upto_term.value);
   const bool moved = meta.frozen() != frozen() || meta.end() != end();
   COT_TRY(Write(std::move(applier.batch()), std::move(meta)));
+  only_ingested_ = needs_no_flush;
   COT_TRY(AnnounceRuns(applier.concluded()));
   if (applier.changed_span_intents() && concluded_) concluded_();
   if (moved && neighbours_.moved) neighbours_.moved(request);
