@@ -1,9 +1,10 @@
-// What sessions share beside tables: advisory locks and notifications.
+// What sessions share beside tables: parse trees, advisory locks and notifications.
 #include <fmt/format.h>
 #include <gtest/gtest.h>
 
 #include <functional>
 #include <optional>
+#include <set>
 #include <utility>
 #include <vector>
 
@@ -28,6 +29,25 @@ std::string Told(Session& session) {
     for (const auto& one : batch->all)
       out += fmt::format("{}{}:{}", out.empty() ? "" : " ", one.channel, one.payload);
   return out;
+}
+
+TEST(SharedTrees, ParseATextOnceAndKeepNothingAlive) {
+  SharedTrees trees;
+  std::vector<Parsed> held;
+  std::set<const Node*> distinct;
+  // There are more texts than slots, so some must displace others.
+  for (int n = 0; n < 3000; ++n) {
+    for (int session = 0; session < 3; ++session) {
+      held.push_back(trees.FindOrParse(fmt::format("SELECT $1 + {}", n)).value());
+      distinct.insert(held.back().statement);
+    }
+  }
+  EXPECT_EQ(distinct.size(), 3000);
+  const std::weak_ptr last = held.back().tree;
+  held.clear();
+  EXPECT_TRUE(last.expired());
+  EXPECT_EQ(trees.FindOrParse("SELECT $1 +").error().state, "42601");
+  EXPECT_EQ(trees.FindOrParse("-- $1").value().statement, nullptr);
 }
 
 // Claim: a lock is one session's, whichever nodes they are at, as often as that has taken it, and

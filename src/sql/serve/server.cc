@@ -377,6 +377,7 @@ Task<SqlResult<std::unique_ptr<Session>>> Server::Connect(SessionStart start) {
   const Result<std::size_t> connections = co_await ConnectionsMax();
   if (start.process == 0) start.process = NextProcess();
   auto session = std::make_unique<SqlSession>(std::move(database), std::move(start));
+  session->ShareTrees(trees_);
   SessionState& state = session->state();
   if (connections) state.settings.SetFixed("max_connections", std::to_string(*connections));
   const catalog::DatabaseSecurity record = DatabaseSecurityIn(VisibleUsers(state), name);

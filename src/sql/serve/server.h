@@ -13,6 +13,7 @@
 #include "runtime/world.h"
 #include "sql/serve/database_keyspaces.h"
 #include "sql/serve/notifier.h"
+#include "sql/serve/shared_trees.h"
 #include "sql/session.h"
 #include "sql/state/activity/monitor.h"
 #include "sql/state/database.h"
@@ -138,6 +139,7 @@ class Server {
   const std::shared_ptr<Offloader> offloader_ = std::make_shared<Offloader>(world_);
   const std::shared_ptr<Monitor> monitor_ = std::make_shared<Monitor>(world_);
   DatabaseKeyspaces keyspaces_{world_, directory_, control_, *monitor_};
+  SharedTrees trees_;
   std::int32_t last_process_ = 0;  // of NextProcess, on this reactor
   std::map<std::string, std::shared_ptr<Database>, std::less<>> databases_;
   std::set<NodeId> silent_nodes_;  // that get no updates of table locks

@@ -170,7 +170,7 @@ Task<SqlResult<StatementPtr>> SqlSession::PlanOrFind(std::string text,
   if (found != nullptr) {
     statement->parsed = found->parsed;
   } else if (text.size() < kLargeStatementBytes.value()) {
-    COT_CO_ASSIGN(statement->parsed, Parse(text));
+    COT_CO_ASSIGN(statement->parsed, trees_ != nullptr ? trees_->FindOrParse(text) : Parse(text));
   } else {
     COT_CO_TRY(co_await ReserveForParsing(text));
     auto parse = [text] { return Parse(text); };

@@ -12,6 +12,7 @@
 #include <vector>
 
 #include "sql/serve/plan_cache.h"
+#include "sql/serve/shared_trees.h"
 #include "sql/serve/table_locks.h"
 #include "sql/state/locks/schema_locks.h"
 #include "sql/state/session_state.h"
@@ -34,6 +35,8 @@ class SqlSession final : public Session {
     kept_database_ = std::move(database);
   }
   ~SqlSession() override;
+  /// `trees` outlives the session.
+  void ShareTrees(SharedTrees& trees) { trees_ = &trees; }
 
   // Session
   runtime::Task<SqlResult<std::vector<std::string>>> Split(std::string_view text) override;
@@ -268,6 +271,7 @@ class SqlSession final : public Session {
   /// For the largest statement that was parsed since the last EndImplicit.
   runtime::Reservation parse_memory_{state_.memory};
   PlanCache plans_;
+  SharedTrees* trees_ = nullptr;  // null: it parses every text itself
   std::unique_ptr<NestedStatements> nested_;
   SchemaLocks schema_locks_{state_};
   TableLocks table_locks_{state_};
