@@ -259,7 +259,8 @@ Task<SqlStatus> StatementPortal::Start() {
     COT_CO_TRY(co_await session_.LockTablesOf(statement_.get()));
   if (statement_->copy_plan != nullptr && session_.is_alone()) work->NoteSingleStatement();
   ChooseShortcuts(*work);
-  if (!defers_confirmation_ && HasLocksToConfirm()) COT_CO_TRY(co_await work->ConfirmLocks());
+  if (!defers_confirmation_ && HasLocksToConfirm() && MayReachWrittenTable(*work))
+    COT_CO_TRY(co_await work->ConfirmLocks());
   OpenPlan(*work, state.MakeContext());
   co_return co_await FixSnapshot();
 }

@@ -97,6 +97,8 @@ class StatementPortal final : public Portal {
   bool EndDeferring(const SqlStatus& done);
   /// Whether there are locks to confirm before anything is read or shown.
   bool HasLocksToConfirm() const;
+  /// False: the plan reaches no table that `work` has written, and so no unconfirmed lock's value.
+  bool MayReachWrittenTable(const Work& work) const;
 
   /// Error: 42501, a privilege that it needs was revoked since it started.
   SqlStatus RecheckRights();

@@ -7,6 +7,7 @@
 
 #include "sql/define/materialized_views.h"
 #include "sql/mutants.h"
+#include "sql/plan/nodes.h"
 #include "sql/run/scan/point_read.h"
 #include "sql/serve/portal.h"
 #include "sql/state/rights.h"
@@ -21,6 +22,34 @@ bool MayDependOnRows(const SqlError& error) {
   constexpr std::array<std::string_view, 5> kOtherClasses = {"40", "53", "55", "57", "58"};
   return !error.Is(Work::kOldCatalog) &&
          std::ranges::count(kOtherClasses, error.state.substr(0, 2)) == 0;
+}
+
+bool MayRunQuery(const ExprPtr& e) {
+  return e != nullptr &&
+         (e->routine != nullptr || e->session != nullptr || e->kind == Expr::Kind::kCheck ||
+          std::ranges::any_of(e->arguments, MayRunQuery));
+}
+
+/// Statement::calls_routines leaves these expressions out.
+bool RulesMayRunQuery(const TableRules& rules) {
+  const auto any = [](const auto& all) { return std::ranges::any_of(all, MayRunQuery); };
+  const auto of_column = [](const auto& column) { return MayRunQuery(column.second); };
+  return std::ranges::any_of(rules.checks, any, &TableRules::Check::holds) ||
+         std::ranges::any_of(rules.entries, any, &TableRules::Entry::parts) ||
+         std::ranges::any_of(rules.entries, any, &TableRules::Entry::predicate) ||
+         std::ranges::any_of(rules.generated, of_column);
+}
+
+/// The table that the plan changes, if that causes no other statement or write; else 0.
+Oid SelfContainedTargetOf(const Plan& plan) {
+  const auto* const level = dynamic_cast<const Level*>(&plan);
+  if (level == nullptr) return 0;
+  const WriteCommand* command = dynamic_cast<const Modify*>(level->inner.get());
+  if (command == nullptr) command = dynamic_cast<const Insert*>(level->inner.get());
+  if (command == nullptr || ObservesRows(*command)) return 0;
+  const TableRules& rules = *command->rules;
+  if (!rules.children.empty() || !rules.views.empty() || RulesMayRunQuery(rules)) return 0;
+  return rules.table->oid();
 }
 
 }  // namespace
@@ -68,6 +97,29 @@ bool StatementPortal::EndDeferring(const SqlStatus& done) {
 bool StatementPortal::HasLocksToConfirm() const {
   const Work* const work = session_.work();
   return work != nullptr && work->has_unconfirmed_locks() && !COT_SQL_MUTANT(kShowsUnconfirmed);
+}
+
+// The parents of foreign keys do not count, since a referenced table gets no unconfirmed locks.
+bool StatementPortal::MayReachWrittenTable(const Work& work) const {
+  if (variant_ == nullptr || variant_->reads.anything || !variant_->reads.trees.empty() ||
+      statement_->calls_routines || statement_->calls_redis) {
+    return true;
+  }
+  const Catalog& catalog = *statement_->catalog;
+  const auto has_views = [&](const auto& written) {
+    const TablePtr table = catalog.Find(written.first);
+    return table == nullptr || !table->stored.inline_views().empty();
+  };
+  const Oid target = SelfContainedTargetOf(*variant_->plan);
+  const auto may_reach = [&](const auto& use) {
+    const TablePtr table = catalog.Find(use.first);
+    const Privileges needed = use.second;
+    return table == nullptr || !table->is_table() || table->is_system() ||
+           use.second.has_policies || work.written().contains(use.first) ||
+           ((needed & privilege::kChanges) != 0 && use.first != target);
+  };
+  return std::ranges::any_of(statement_->uses, may_reach) ||
+         std::ranges::any_of(work.written(), has_views);
 }
 
 }  // namespace coterie::sql

@@ -93,6 +93,43 @@ def pgbench_needs_few_round_trips(demo):
         needs(demo, "an INSERT", INSERT, mode, {"write": 1})
 
 
+def only_statements_that_may_show_a_locked_row_confirm_it(demo):
+    create_tables(demo)
+    confirms = {
+        "SELECT n FROM plain": 0,
+        "UPDATE plain SET n = 1 RETURNING n": 0,
+        "INSERT INTO plain SELECT bid FROM pgbench_branches RETURNING n": 0,
+        "SELECT n FROM held": 1,
+        "SELECT (SELECT n FROM held) FROM plain": 1,
+        "UPDATE plain SET n = held.n FROM held": 1,
+        "INSERT INTO held VALUES (1, 0) ON CONFLICT DO NOTHING": 1,
+        "SELECT n FROM shown": 1,
+        "SELECT peek()": 1,
+        "INSERT INTO checked VALUES (1) RETURNING n": 1,
+        "INSERT INTO defaulted DEFAULT VALUES RETURNING n": 1,
+        "INSERT INTO typed VALUES (1) RETURNING n": 1,
+        "INSERT INTO triggered VALUES (1) RETURNING n": 1,
+        "WITH w AS (INSERT INTO triggered VALUES (1) RETURNING n) INSERT INTO plain SELECT n FROM w": 1,
+        "DELETE FROM parent": 1,
+    }
+    with session(demo) as one:
+        expect(one, "CREATE TABLE held (id int PRIMARY KEY, n int)", "INSERT INTO held VALUES (1, 0)",
+               "CREATE TABLE plain AS SELECT 1 AS n", "CREATE VIEW shown AS SELECT n FROM held",
+               "CREATE FUNCTION peek() RETURNS int STABLE LANGUAGE sql AS 'SELECT n FROM held'",
+               "CREATE TABLE checked (n int CHECK (n = peek()))", "CREATE TABLE defaulted (n int DEFAULT peek())",
+               "CREATE DOMAIN peeked AS int CHECK (VALUE = peek())", "CREATE TABLE typed (n peeked)",
+               "CREATE TABLE parent (id int PRIMARY KEY)", "INSERT INTO parent VALUES (1)",
+               "CREATE TABLE triggered (n int REFERENCES parent ON DELETE SET NULL)",
+               "CREATE FUNCTION fill() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN NEW.n = peek(); RETURN NEW; END'",
+               "CREATE TRIGGER fill BEFORE INSERT OR UPDATE ON triggered FOR EACH ROW EXECUTE FUNCTION fill()")
+        for statement, expected in confirms.items():
+            before = counters(demo)["check"]
+            expect(one, *["BEGIN", "UPDATE pgbench_tellers SET tbalance = 0 WHERE tid = 1", "UPDATE held SET n = n + 1 WHERE id = 1",
+                          statement, "ROLLBACK"] * 20)
+            checks = (counters(demo)["check"] - before) / 20
+            claim(round(checks) == expected, f"{statement} needs {expected} confirmations", checks)
+
+
 def tpcb_stays_within(demo, clients, limits):
     """The best of several runs counts, which leaves out cold caches and the background's work."""
     seen = []
@@ -131,5 +168,6 @@ def a_lone_insert_reports_its_duplicate(demo):
 
 if __name__ == "__main__":
     main(a_lone_insert_reports_its_duplicate, pgbench_needs_few_round_trips, leases_and_a_hot_row_add_no_work,
+         only_statements_that_may_show_a_locked_row_confirm_it,
          # The numbers of requests depend on the shards, and leases need a bound on the clocks' error.
          cluster=SqlCluster(stable_leaders=True, table_shards=0, environment={"COTERIE_CLOCK_SOURCE": "1ms"}))
