@@ -121,9 +121,8 @@ void SetInvertedCost(const AccessContext& context, ScanChoice* choice) {
 /// In a table that exceeds the processor's caches, each lookup waits for memory several times,
 /// while a scan costs the same for each row.
 double CacheMissFactor(double table_rows) {
-  constexpr double kCachedRows = 100'000, kForTenfold = 0.75, kFactorMax = 2.5;
-  return std::min(1 + kForTenfold * std::log10(std::max(table_rows / kCachedRows, 1.0)),
-                  kFactorMax);
+  constexpr double kCachedRows = 100'000, kFactorMax = 2.5;
+  return std::min(1 + std::log10(std::max(table_rows / kCachedRows, 1.0)), kFactorMax);
 }
 
 /// `fetched`: the entries that pass the entry conditions.
