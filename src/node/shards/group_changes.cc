@@ -193,12 +193,12 @@ runtime::Task<Status> RaftGroups::OpenIfReady(const placement::Keyspace* keyspac
     pending_.insert(shard);
     co_return Ok();
   }
-  if (kind.model == keyspace::Model::kRanges && BeforeSplit(shard) != nullptr) {
+  if (kind.model == keyspace::Model::kRanges && OpenPredecessor(shard) != nullptr) {
     COT_CO_ASSIGN(const bool created, HasState(shard));
     // With a log it was split off here before, and a rebuild has removed its state.
     const auto found = recovered_.find(shard);
     const bool rebuilt = host_.lost->lost() && found != recovered_.end() && HasLog(found->second);
-    if (!created && !rebuilt) {
+    if (!created && !rebuilt && (BeforeSplit(shard) != nullptr || MayLagBehindMerge(shard))) {
       AnswerBeforeSplit(shard);
       pending_.insert(shard);
       co_return Ok();

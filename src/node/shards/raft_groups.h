@@ -205,6 +205,10 @@ class RaftGroups final : public Kind {
   RangeGroup* OpenPredecessor(ShardId shard) const;
   /// Who has the keys that will be the shard's once the one before it is split here; null: nobody.
   RangeGroup* BeforeSplit(ShardId shard) const;
+  /// Whether the left replica may have yet to apply a merge that precedes the split of `shard`. It
+  /// starts a read barrier there to find out.
+  bool MayLagBehindMerge(ShardId shard);
+  runtime::Task<void> CatchUpLeftOf(ShardId shard, ShardId left);
   /// Until the shard is opened, who has its keys answers others' requests for it.
   void AnswerBeforeSplit(ShardId shard);
   runtime::Task<Result<std::string>> OnAskBeforeSplit(ShardId shard, std::string body,
@@ -274,6 +278,7 @@ class RaftGroups final : public Kind {
   std::uint64_t followed_ = 0;                // the version of the newest map whose groups are here
   std::shared_ptr<const ControlData> noted_;  // by NoteChanges; null: none yet
   std::set<ShardId> pending_;                 // the next Follow compares these with the map
+  std::map<ShardId, bool> left_caught_up_;    // by new shard; false: the barrier is under way
   std::set<ShardId> moving_;                  // open groups with a replica that joins or leaves
   bool sparse_ = false;
   bool node_removed_ = false;  // since the last TakeOverFromRemoved

@@ -57,6 +57,35 @@ RangeGroup* RaftGroups::BeforeSplit(ShardId shard) const {
   return left->store().Has(control_state_.map()->FindShard(shard)->begin) ? left : nullptr;
 }
 
+// A left replica lacks the keys both after the split and before such a merge. In the second case an
+// empty group would take the place of the split's right side, perhaps on every node.
+bool RaftGroups::MayLagBehindMerge(ShardId shard) {
+  const auto splits = [this](ShardId right) {
+    const auto border = control_state_.borders().find(right);
+    return border != control_state_.borders().end() && border->second.work == Border::Work::kSplit;
+  };
+  std::erase_if(left_caught_up_, [&](const auto& one) { return !splits(one.first); });
+  if (!splits(shard)) return false;
+  const placement::ClusterMapPtr map = control_state_.map();
+  const ShardId left = std::prev(map->KeyspaceOf(shard)->shards.Locate(shard))->id;
+  if (FindRange(left) == nullptr) return false;
+  if (!started_) return true;
+  const auto [caught_up, is_new] = left_caught_up_.try_emplace(shard, false);
+  if (!is_new) return !caught_up->second;
+  scope_.Spawn(CatchUpLeftOf(shard, left));
+  return true;
+}
+
+// RangeBorders::Split keeps asking for the shard to be opened, which also retries this.
+runtime::Task<void> RaftGroups::CatchUpLeftOf(ShardId shard, ShardId left) {
+  constexpr Duration kBarrierTimeout = 2s;
+  Status done = Fail(ErrorCode::kNotReplica);
+  if (RangeGroup* const group = FindRange(left))
+    done = co_await group->group().replica().ReadBarrier(host_.world.Now() + kBarrierTimeout);
+  left_caught_up_.erase(shard);
+  if (done) left_caught_up_.emplace(shard, true);
+}
+
 void RaftGroups::AnswerBeforeSplit(ShardId shard) {
   host_.transport.OnShardCall(shard, Method::kRange,
                               [this, shard](NodeId, std::string body, Instant deadline) {
