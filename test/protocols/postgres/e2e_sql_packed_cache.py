@@ -4,10 +4,11 @@
 import io
 import os
 import random
+import re
 
 from demo_cluster import claim, does, main, wait_for
 from e2e_sql import SqlCluster
-from protocols.postgres.e2e_sql_pushdown import shards
+from protocols.postgres.e2e_sql_pushdown import fetch, shards
 from protocols.postgres.e2e_sql_range_deletes import changes, metric, serve
 from protocols.postgres.e2e_sql_sessions import expect, session
 
@@ -45,6 +46,27 @@ def repeated_reads_skip_the_engine():
             expect(one, ("SELECT sum(amount) FROM item", [(rows + 100,)]))
             claim(metric(demo, "packed_loaded_records") - loaded < rows / 4, "writes keep their blocks cached")
             claim(metric(demo, "packed_reads") - hits >= rows, "cached reads are counted")
+
+
+def a_dropped_table_leaves_the_cache():
+    rows, width = 4000, 200
+    with SqlCluster(nodes=1, table_shards=0, stable_leaders=True) as demo:
+        serve(demo)
+        with session(demo) as one:
+            def cached_tables():
+                found = re.search(r'^coterie_cache_bytes{cache="packed"} (\S+)', fetch(demo, "/metrics"), re.MULTILINE)
+                return float(found[1]) // (rows * width)
+
+            def scan_both():
+                expect(one, *((f"SELECT sum(length(note)) FROM {table}", [(rows * width,)]) for table in ("dropped", "kept")))
+                return cached_tables()
+
+            for table in ("dropped", "kept"):
+                expect(one, f"CREATE TABLE {table} (id int PRIMARY KEY, note text)")
+                copy(one, table, ((n, "x" * width) for n in range(rows)))
+            wait_for("both tables are cached", lambda: scan_both() >= 2, evidence=cached_tables)
+            expect(one, "DROP TABLE dropped")
+            wait_for("only the other table stays cached", lambda: cached_tables() == 1, evidence=cached_tables)
 
 
 class History:
@@ -116,4 +138,4 @@ def results_do_not_depend_on_the_cache():
 
 
 if __name__ == "__main__":
-    main(repeated_reads_skip_the_engine, results_do_not_depend_on_the_cache)
+    main(repeated_reads_skip_the_engine, a_dropped_table_leaves_the_cache, results_do_not_depend_on_the_cache)
