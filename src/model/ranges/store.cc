@@ -12,7 +12,7 @@
 #include "model/ranges/runs.h"
 #include "model/ranges/version_sweep.h"
 #include "storage/nonblocking_read.h"
-#include "storage/packed/eviction.h"
+#include "storage/packed/hints.h"
 #include "txn/range_removal.h"
 #include "txn/routes.h"
 
@@ -137,6 +137,7 @@ Status Store::AnnounceRuns(const std::vector<txn::Run>& concluded) {
 
 Result<std::vector<std::unique_ptr<model::StateMachine::Answer>>> Store::Apply(
     std::span<const Command> commands, LogIndex upto, Term upto_term) {
+  const storage::LookupsForWrites for_writes;
   COT_ASSERT(engine_ != nullptr && applied() <= upto);
   if (ingesting_) {
     COT_ASSIGN(Answers finished, FinishIngest());

@@ -2,7 +2,7 @@
 
 #include <utility>
 
-#include "storage/packed/eviction.h"
+#include "storage/packed/hints.h"
 #include "storage/packed/iterator.h"
 #include "storage/packed/mutant.h"
 #include "storage/packed_cache.h"

@@ -4,6 +4,7 @@
 
 #include "storage/nonblocking_read.h"
 #include "storage/packed/block_editor.h"
+#include "storage/packed/hints.h"
 #include "storage/packed/mutant.h"
 #include "storage/skip_count.h"
 #include "storage/skip_limit.h"
@@ -18,6 +19,8 @@ constexpr std::size_t kLoadSkipsMax = 4096;
 
 // Costs, in steps of the Engine.
 constexpr std::size_t kStepsOfSeek = 32;
+/// Enough to load the places where writes cluster, such as the end of a table.
+constexpr std::int64_t kCreditForMissOfWrite = 8;
 constexpr std::size_t kLoadedBytesOfStep = 512;
 /// A block on probation is seldom read again, and an obstacle stays, so such loads must be rare.
 constexpr std::size_t kUselessLoadFactor = 16;
@@ -86,12 +89,13 @@ BlockLoader::Loaded BlockLoader::ReadBlock(KeyInterval keys, ReadDirection direc
 // While loads displace nothing, a hit may cost as much as a miss: its seek and its credit.
 // Otherwise a table would load ever more slowly as its misses become rare.
 void LoadCredit::OnLookupHit(const PackedMemory& memory) {
+  if (LookupsForWrites::Active()) return;
   Earn(memory.HasRoom() ? 2 * static_cast<std::int64_t>(kStepsOfSeek) : kForHit);
 }
 
 bool LoadCredit::OnMiss(const Engine& stored, BlockMap& blocks, std::string_view position,
                         ReadDirection direction, KeyInterval reader_bounds) {
-  Earn(kStepsOfSeek);
+  Earn(LookupsForWrites::Active() ? kCreditForMissOfWrite : std::int64_t{kStepsOfSeek});
   if (steps_ <= 0) return false;
   BlockLoader loader(stored, blocks);
   const BlockLoader::Loaded ahead = loader.Load(position, direction, blocks.space());
