@@ -150,9 +150,6 @@ runtime::Task<bool> Wire::Fill() {
   const Result<std::size_t> got = co_await stream_->Read(room);
   if (!got || *got == 0) co_return false;
   input_.Commit(*got);
-  // The other ready connections read first. Their statements then run in a row, with no system
-  // call in between to displace their code from the processor's caches.
-  co_await runtime::Yield(world_.executor());
   co_return true;
 }
 
