@@ -6,6 +6,7 @@
 
 #include "model/ranges/layout.h"
 #include "storage/nonblocking_read.h"
+#include "storage/packed/hints.h"
 
 namespace coterie::ranges {
 namespace {
@@ -45,6 +46,7 @@ void PrefetchRequest(const Store& store, const txn::Request& request) {
 }
 
 void PrefetchCommand(const Store& store, std::string_view command) {
+  const storage::LookupsForWrites for_writes;
   txn::Request request;
   if (request.ParseFromArray(command.data(), static_cast<int>(command.size()))) {
     PrefetchRequest(store, request);
