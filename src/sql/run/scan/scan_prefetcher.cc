@@ -80,8 +80,8 @@ class ScanPrefetcher::Window {
     const std::size_t guesses = entries_.empty() ? 0 : entries_.size() - 1;
     const std::size_t hits = std::exchange(hits_, 0);
     if (used_.size() > kRememberedSpansMax) used_.clear();
-    for (const auto& [hash, number] : numbers_) {
-      if (entries_[number].used) used_.insert(hash);
+    for (const Entry& entry : entries_) {
+      if (entry.used) used_.insert(HashOf(entry.span));
     }
     Clear();
     if (4 * hits < guesses) {
