@@ -37,6 +37,15 @@ double CostInTurn(const JoinOrder::Tree& first, const JoinOrder::Tree& second) {
   return first.cost + (second.left == nullptr ? ChanceOfARow(first) : 1) * second.cost;
 }
 
+const logical::Node& BelowFilter(const JoinGraph::Input& input) {
+  return input.node->kind == logical::Kind::kFilter ? *input.node->input() : *input.node;
+}
+
+bool IsSystemInput(const JoinGraph::Input& input) {
+  const logical::Node& node = BelowFilter(input);
+  return node.kind == logical::Kind::kScan && node.scan->table->is_system();
+}
+
 /// What an inner hash join saves because the shards of `probe` send only the rows that may match
 /// (run/join/runtime_filter.h).
 double SavedByRuntimeFilter(const JoinGraph& graph, Estimator& estimator,
@@ -49,8 +58,7 @@ double SavedByRuntimeFilter(const JoinGraph& graph, Estimator& estimator,
     return 0;
   }
   const JoinGraph::Input& input = graph.inputs()[JoinGraph::FirstOf(probe.set)];
-  const logical::Node& node =
-      input.node->kind == logical::Kind::kFilter ? *input.node->input() : *input.node;
+  const logical::Node& node = BelowFilter(input);
   if (input.kind != JoinKind::kInner || node.kind != logical::Kind::kScan ||
       node.scan->tree != nullptr ||
       probe.cost < estimator.RowsOf(*node.scan->table) + probe.rows * cost::kFetchedRow) {
@@ -235,8 +243,10 @@ void JoinOrder::Consider(const Tree& left, Set right, Tree* best) {
   if (join.path == nullptr ||
       (!loops && options.hashjoin && join.path->cost > kLookupShareMax * input.path.cost))
     return;
-  // Only the join's estimate knows that the columns of a composite key go together.
-  const double lookups = loops ? left.rows : std::max(left.rows, join.rows / join.path->rows);
+  // Only the join's estimate knows that the columns of a composite key go together. For a system
+  // table, which has no statistics, that estimate is far too high.
+  const double lookups =
+      loops || IsSystemInput(input) ? left.rows : std::max(left.rows, join.rows / join.path->rows);
   join.cost = left.cost + ChanceOfARow(left) * lookups * join.path->cost + join.rows * cost::kRow +
               (loops ? 0 : cost::kRequest + (options.nestloop ? 0 : cost::kDisabled));
   if (best->set == 0 || join.cost < best->cost) *best = join;
