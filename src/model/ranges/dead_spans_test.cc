@@ -28,6 +28,7 @@
 #include "storage/skip_count.h"
 #include "storage/skip_limit.h"
 #include "storage/testing/shared_engine.h"
+#include "txn/key_list.h"
 #include "txn/mutants.h"
 #include "txn/range_removal.h"
 #include "txn/routes.h"
@@ -557,6 +558,22 @@ TEST_P(QueueCost, OnlyTheFirstScanPaysForDeletedKeysOrTheirMarkers) {
   Poll(6);
   EXPECT_GE(skipped, std::size_t{kJobs});
   EXPECT_LE(Poll(6), 40U);
+}
+
+TEST_P(QueueCost, AListPassesDeadSpansAsAScanDoes) {
+  Finish(0, kJobs);
+  Poll(0);
+  txn::Read read;
+  *read.mutable_span() = QueueSpan("j", "k");
+  read.set_at(now);
+  read.set_seen(1);
+  txn::AppendListEntry({.begin = "j", .end = "k"}, *read.mutable_list());
+  engine.steps = 0;
+  const txn::Reply reply = store.Read(read).value();
+  std::string empty;
+  txn::AppendListResult({.kind = txn::ListResult::Kind::kEmpty}, empty);
+  EXPECT_EQ(reply.items(0).value(), empty);
+  EXPECT_LE(engine.steps, 4U);
 }
 
 TEST_P(QueueCost, AReadThatIsALittleBehindPaysOnlyForRecentJobs) {

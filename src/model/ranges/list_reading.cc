@@ -33,6 +33,7 @@ class ListReader {
     is_irregular_ = std::ranges::any_of(store_.runs(), &txn::Run::has_undone) ||
                     store_.span_intents().Find(read_.span(), any) != nullptr;
     has_tombstones_ = HasTombstones(read_.span());
+    has_dead_spans_ = HasDeadSpans(read_.span());
     if (is_irregular_) return Ok();
     COT_ASSIGN(const std::string first, lookups_.FirstIntentIn(read_.span()));
     has_intents_ = !first.empty() && !COT_TXN_MUTANT(kListPassesIntents);
@@ -84,6 +85,11 @@ class ListReader {
   bool HasTombstones(const txn::Span& span) const {
     return store_.tombstones().Any(span, HybridTime(), HybridTime(UINT64_MAX));
   }
+  bool HasDeadSpans(txn::Span span) const {
+    const DeadSpans& dead = lookups_.dead_spans();
+    const HybridTime at(read_.at());
+    return dead.AtFront(span, /*reverse=*/false, at) || dead.EndAtNext(span, /*reverse=*/false, at);
+  }
   bool IsLater(std::uint64_t time) const {
     return time > read_.at() && !COT_TXN_MUTANT(kListReadsNewest);
   }
@@ -111,6 +117,7 @@ class ListReader {
       const txn::Span span = entry.ToSpan();
       if ((has_intents_ && lookups_.MayHaveIntents(span)) || HasTombstones(span)) return false;
     }
+    if (has_dead_spans_ && HasDeadSpans(entry.ToSpan())) return false;
     // The iterator has the bounds of the whole list, and purged keys may lie between the entries.
     const storage::SkipLimit limit(kMarkersMax);
     if (at_ == nullptr) {
@@ -202,6 +209,7 @@ class ListReader {
   bool is_irregular_ = false;  // all entries need an ordinary read
   bool has_intents_ = false;
   bool has_tombstones_ = false;
+  bool has_dead_spans_ = false;
   std::size_t work_ = 0;
   std::uint64_t skipped_ = 0;
   std::unique_ptr<storage::Iterator> at_;
