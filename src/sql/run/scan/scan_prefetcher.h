@@ -16,7 +16,8 @@ bool HasRepeatedSubquery(std::span<const ExprPtr> expressions);
 
 /// Batches the reads of correlated subqueries. When such a subquery scans one span for one row of a
 /// step, the spans for the following rows are read in the same request. Only stored records are
-/// kept, by their spans, so a wrong guess costs a read but changes no result and no error.
+/// kept, by their spans, so a wrong guess changes no result. It costs a read, which a serializable
+/// transaction must validate too.
 class ScanPrefetcher {
  public:
   /// While it lives, subqueries run for `current`, and are likely to run for `following` next.
