@@ -220,7 +220,7 @@ class RangeGroup final : public RangeReplica, public ModelGroup {
   };
   LockingScan confirmed_scan_{};     // the last one that has passed a barrier
   Instant waited_ = Instant::min();  // somebody, for another's intent
-  std::size_t wanted_writes_ = 0;    // so many more writers are told of that wait
+  std::size_t wanted_writes_ = 0;    // writes that must still resolve their intents at once
   clock::HybridTime closed_;         // nobody writes by then any more, and what was written is here
   bool suspended_ = false;
   bool stopped_ = false;
