@@ -7,9 +7,9 @@ set(COTERIE_LAYERS
     "protocols=speed=cql|door/(common|etcd|redis|postgres|kafka|cql)"
     "http=size=door"
     "sql_types=speed=sql/types"
-    "sql_schema=size=sql/(define|system|explain|print|views|follow)"
+    "sql_schema=size=sql/(define|system|explain|print|views|follow|external|effects)"
     "sql=speed=sql"
-    "services=size=node/(control|settings)|mesh|service/(backup|commit|feeds|files|mesh|saga|views)"
+    "services=size=node/(control|settings)|mesh|service/(backup|commit|feeds|files|mesh|relay|saga|views)"
     "nodes=speed=node|service"
     "models=speed=model"
     "core=speed=[^/]+")

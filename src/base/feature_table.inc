@@ -173,3 +173,5 @@ COT_FEATURE(kSqlLocks, 12)  // table locks, and the waits for them and for advis
 COT_FEATURE(kMovedRows, 12)  // the removal of a row says where an update has moved it
 COT_FEATURE(kKeyLists, 12)  // one request reads or locks a sorted list of keys
 COT_FEATURE(kIngestedRuns, 12)  // large updates and deletions flush sorted blocks
+COT_FEATURE(kSqlEffects, 12)  // SQL transactions publish, consume and append, through a relay
+COT_FEATURE(kTopicViews, 12)  // views of a topic; definitions that call functions of schema coterie

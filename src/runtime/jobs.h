@@ -37,8 +37,9 @@ enum class JobKind : std::uint8_t {
   kBackup,            ///< reads for a backup, or writes for a restore
   kMove,              ///< copies data to another node, reactor or shard
   kStatement,         ///< a client's long SQL statement, which reports progress but is never paced
+  kDelivery,          ///< delivers the records and events of committed transactions
 };
-inline constexpr std::size_t kJobKinds = 11;
+inline constexpr std::size_t kJobKinds = 12;
 std::string_view NameOf(JobKind kind);
 /// "bytes" for kBackup and kMove, and "records" for the others.
 std::string_view UnitOf(JobKind kind);

@@ -33,6 +33,7 @@ class Lanes;
 class LiveSettings;
 class Node;
 class Queues;
+class Relays;
 class Sagas;
 class ShardClient;
 class Streams;
@@ -63,6 +64,7 @@ struct Host {
   node::Streams* streams = nullptr;  ///< of all stream keyspaces (node/kind/streams.h)
   node::Sagas* sagas = nullptr;      ///< of all keyspaces partitioned by range (service/saga/)
   node::Feeds* feeds = nullptr;      ///< of all keyspaces' changes (node/kind/feeds.h)
+  node::Relays* relays = nullptr;    ///< of all SQL databases (service/relay/)
   files::FileStorage* files = nullptr;
   mesh::ControlPlane* mesh = nullptr;
   net::Outgoing* outgoing = nullptr;                 ///< the way to services outside of the cluster

@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 
 #include "model/streams/mutants.h"
+#include "model/streams/relay_producer.h"
 
 namespace coterie::streams {
 
@@ -18,6 +19,13 @@ std::int32_t After(std::int32_t sequence, std::int32_t records) {
 Result<std::optional<std::int64_t>> FindRepeated(const std::optional<ProducerRecord>& known,
                                                  const BatchHead& batch) {
   if (!known) return std::nullopt;
+  if (IsRelayProducer(batch.producer) && !known->batches().empty()) {
+    const ProducerRecord::Batch& newest = *known->batches().rbegin();
+    const bool is_new = RelayBatchNumber(batch.producer_epoch, batch.sequence) >
+                        RelayBatchNumber(known->epoch(), newest.first());
+    if (is_new) return std::nullopt;
+    return newest.offset();
+  }
   if (batch.producer_epoch < known->epoch()) {
     return Fail(ErrorCode::kProducerFenced,
                 fmt::format("epoch {} after {}", batch.producer_epoch, known->epoch()));

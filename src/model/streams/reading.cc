@@ -5,6 +5,7 @@
 #include "model/streams/layout.h"
 #include "model/streams/once.h"
 #include "model/streams/records.h"
+#include "model/streams/relay_producer.h"
 #include "model/streams/store.h"
 #include "storage/nonblocking_read.h"
 #include "storage/read_ahead.h"
@@ -275,7 +276,7 @@ Result<std::vector<std::int64_t>> Store::SilentProducers(const PartitionRecord& 
       return Corrupt("streams: producer");
     }
     after = layout::PlaceOf(at->key());
-    if (producer.seen_ms() < before_ms) silent.push_back(after);
+    if (producer.seen_ms() < before_ms && !IsRelayProducer(after)) silent.push_back(after);
   }
   COT_TRY(at->status());
   if (!at->Valid()) after = -1;

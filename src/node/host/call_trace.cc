@@ -27,6 +27,7 @@ constexpr std::pair<Method, std::string_view> kTracedMethods[] = {
     {Method::kCatalogLease, "catalog_lease"},
     {Method::kSqlActivity, "sql_activity"},
     {Method::kTableLocks, "table_locks"},
+    {Method::kRelay, "relay"},
     {Method::kTables, "tables"},
     {Method::kMesh, "mesh"},
     {Method::kMapFeed, "map_feed"},

@@ -64,6 +64,7 @@ enum class Method : std::uint32_t {
   kTables = 64,             ///< a TableCall, to any replica; since version 10
   kChunks = 65,             ///< fragments of files, by Transport::OpenStream; since version 10
   kTableLocks = 68,         ///< a table_locks::Update; since version 12
+  kRelay = 69,              ///< an effects::Wake; since version 12
   kMesh = 70,               ///< a mesh::PeerRequest; since version 10
   kCompareReplica = 76,     ///< hashes a slice of a replica, or stops it; since version 12
   kRebuild = 77,            ///< whether a damaged node may be rebuilt; since version 12
@@ -114,6 +115,7 @@ constexpr bool IsShardMethod(Method method) {
     case Method::kCatalogLease:
     case Method::kSqlActivity:
     case Method::kTableLocks:
+    case Method::kRelay:
     case Method::kQuotaUse:
     case Method::kTables:
     case Method::kChunks:

@@ -32,6 +32,11 @@ struct SessionFunction {
   bool is_volatile = false;  ///< `call` has effects, or changes within a statement; `ask` always is
   bool runs_queries = false;      ///< `ask` runs nested statements, as a user's function does
   std::vector<Output> outputs{};  ///< the fields of a record result: see SessionRecord
+  /// Of a function of schema `coterie`, whose `name` begins with "coterie.": the names of all its
+  /// parameters. It gets NULL for each that the call leaves out, and an argument of any type as
+  /// text, unless that is a bytea.
+  std::vector<std::string_view> parameters{};
+  bool writes = false;  ///< `ask` writes in the transaction, which may be at any isolation level
   // One of these.
   SqlResult<Datum> (*call)(std::span<const Datum> arguments, Execution& execution) = nullptr;
   runtime::Task<SqlResult<Datum>> (*ask)(Row arguments, Execution* execution) = nullptr;

@@ -36,6 +36,7 @@ class Sweeper;
 class Tablespaces;
 class TransactionIds;
 class Work;
+struct ClusterServices;
 
 /// A storage failure as a client is told of it: 40001 others were faster, 40003 it may have
 /// happened, 54000 it is too large for a transaction, 58000 whatever else.
@@ -96,6 +97,7 @@ class Database {
     /// Whether its keyspace is being restored from a backup.
     std::function<bool()> being_restored = [] { return false; };
     node::KeyCommands* key_commands = nullptr;  ///< what redis() does
+    const ClusterServices* services = nullptr;  ///< null: there are only tables
     /// The names of the cluster's databases.
     std::function<std::vector<std::string>()> databases = [] { return std::vector<std::string>(); };
     /// Empty: the node has no cluster. Errors: 42P04, 42602, 57P03.
