@@ -41,12 +41,12 @@ void StartViewsOn(const node::Reactor& at, const node::LaneBase& base,
   SetFeedFormats(*feeds, world, directory);
   const auto events = std::make_shared<node::EventKeyspaces>(
       node::EventKeyspaces::Host{.world = world, .control = *at.control, .shards = *at.shards});
-  const auto views = std::make_shared<sql::ViewWorkers>(
-      sql::ViewWorkers::Host{.control = control,
-                             .views = {&world, &directory, feeds.get(), events.get(), at.streams},
-                             .detector = base.detector,
-                             .policy = base.policy,
-                             .share = share});
+  const auto views = std::make_shared<sql::ViewWorkers>(sql::ViewWorkers::Host{
+      .control = control,
+      .views = {&world, &directory, feeds.get(), events.get(), at.streams, at.streams},
+      .detector = base.detector,
+      .policy = base.policy,
+      .share = share});
   at.lane->Keep(feeds);
   at.lane->Keep(events);
   at.lane->Keep(views);

@@ -255,7 +255,8 @@ Task<Result<std::unique_ptr<Server>>> Server::Start(runtime::World& world, node:
 
 void Server::Parts::MakeSagasAndViews() {
   const node::Directory& directory = kinds->shards().directory();
-  const node::ViewHost host{&node->world(), &directory, feeds.get(), events.get(), streams.get()};
+  const node::ViewHost host{&node->world(), &directory,    feeds.get(),
+                            events.get(),   streams.get(), streams.get()};
   first.views = {host, &node->control(), &node->operators()};
   first.outgoing = outgoing.get();
   first.speaks_tls = credentials != nullptr;

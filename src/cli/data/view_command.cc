@@ -168,10 +168,11 @@ void AddViews(Command& app, Run& run) {
   command->RequireSubcommand();
   command->SetFooter(
       R"(A view is a keyspace: a Redis GET of a row's key returns the row as JSON. A source can be a
-keyspace with an ordered change log (columns key and value), a SQL table, or an events keyspace
-(columns stream, type, data and others).
+keyspace with an ordered change log (columns key and value), a SQL table, an events keyspace
+(columns stream, type, data and others), or a topic (columns key, value, time and others).
 Examples:
   coterie view create sizes --from main --as 'SELECT length(value), count(*) FROM main GROUP BY 1'
+  coterie view create visits --from clicks --as 'SELECT key, count(*) FROM clicks GROUP BY key'
   coterie view show sizes --after now)");
   const auto options = std::make_shared<ViewOptions>();
   const auto named = [&](Command& one) -> Command& {
@@ -191,7 +192,7 @@ Examples:
   };
   Command& create =
       named(AddViewAction(*command, run, "create", "Create a view.", Create, options));
-  create.AddOption("--from", options->from, "source keyspaces")->Required();
+  create.AddOption("--from", options->from, "source keyspaces, or one topic")->Required();
   create
       .AddOption("--as", options->select,
                  "the view's query: SELECT ... FROM a source keyspace or table")

@@ -91,7 +91,8 @@ Result<node::ViewNeed> NeedIn(std::string_view after, std::uint64_t cluster) {
 }
 
 node::ViewHost ViewsOf(const Call& call) {
-  return {&call.node.world(), call.parts.directory, call.parts.feeds, call.parts.events};
+  return {&call.node.world(), call.parts.directory, call.parts.feeds,
+          call.parts.events,  call.parts.streams,   call.parts.queues};
 }
 
 node::ViewControl ControlOf(const Call& call) {

@@ -1,6 +1,6 @@
 find_package(simdjson REQUIRED)
 coterie_library(coterie_door_postgres
-  SOURCES client_style.cc connection.cc copy_fields.cc copy_lines.cc copy_reader.cc copy_writer.cc errors.cc extended_query.cc
+  SOURCES client_style.cc connection.cc copy_reader.cc copy_writer.cc errors.cc extended_query.cc
           log_in.cc new_door.cc opening_stream.cc parameters.cc postgres_door.cc query.cc recoding.cc records.cc results.cc rows.cc
           session_style.cc start_up.cc statements.cc wire.cc
   DEPS coterie_door_common coterie_node_access coterie_security coterie_sql)

@@ -5,12 +5,10 @@
 #include <cstdint>
 #include <utility>
 
-#include "door/postgres/copy_fields.h"
-#include "door/postgres/copy_lines.h"
 #include "door/postgres/errors.h"
 #include "door/postgres/messages.h"
 #include "door/postgres/parameters.h"
-#include "sql/types/encodings/encoding.h"
+#include "sql/run/copy/copy_text_reader.h"
 #include "sql/types/type.h"
 
 namespace coterie::door::postgres {
@@ -23,126 +21,25 @@ std::unexpected<sql::SqlError> BadFormat(std::string message) {
 class TextReader final : public CopyReader {
  public:
   TextReader(const sql::CopyOrder& order, ClientStyle& style)
-      : order_(order),
-        style_(style),
-        encoding_(order.encoding.value_or(style.encoding())),
-        lines_(order),
-        header_(order.header) {}
+      : text_(order, {.encoding = order.encoding.value_or(style.encoding()),
+                      .style_for = [&style](sql::Oid type) -> const sql::TextStyle& {
+                        return style.For(type);
+                      },
+                      .check_text = CheckText}) {}
 
-  // A character's second byte may look like a backslash, so lines are found in UTF-8.
-  void Add(std::string_view data) override {
-    if (encoding_ == nullptr) return lines_.Add(data);
-    undecoded_ += data;
-    Decode(encoding_->WholeBytes(undecoded_));
-  }
-  void End() override {
-    if (encoding_ != nullptr) Decode(undecoded_.size());
-    if (decoded_) lines_.End();
-  }
-  std::size_t left() const override { return lines_.left(); }
+  void Add(std::string_view data) override { text_.Add(data); }
+  void End() override { text_.End(); }
+  std::size_t left() const override { return text_.left(); }
   std::string where() const override {
-    std::string text = fmt::format("COPY, line {}", line_);
-    if (column_ != nullptr) text += fmt::format(", column {}", column_->name);
+    std::string text = fmt::format("COPY, line {}", text_.line_number());
+    if (const sql::Column* const column = text_.failed_column())
+      text += fmt::format(", column {}", column->name);
     return text;
   }
-
-  sql::SqlResult<std::optional<sql::Row>> Next() override {
-    for (;;) {
-      column_ = nullptr;
-      ++line_;  // of errors in finding its end, too
-      auto line = lines_.Next();
-      if (!line) return std::unexpected(std::move(line.error()));
-      if (!*line && !decoded_) return std::unexpected(decoded_.error());
-      if (!*line) {
-        --line_;
-        return std::nullopt;
-      }
-      sql::SqlStatus good = CheckText(**line);
-      if (good) good = fields_.Cut(**line, order_);
-      if (good && header_) good = CheckHeader();
-      if (!good) return std::unexpected(std::move(good.error()));
-      if (!std::exchange(header_, false)) return ReadRow(**line);
-    }
-  }
+  sql::SqlResult<std::optional<sql::Row>> Next() override { return text_.Next(); }
 
  private:
-  void Decode(std::size_t bytes) {
-    std::string text;
-    if (decoded_) decoded_ = encoding_->Decode(std::string_view(undecoded_).substr(0, bytes), text);
-    undecoded_.erase(0, bytes);
-    lines_.Add(text);
-  }
-
-  sql::SqlStatus CheckHeader() const {
-    if (!order_.match_header) return {};
-    if (fields_.size() != order_.columns.size()) {
-      return BadFormat(fmt::format("wrong number of fields in header line: got {}, expected {}",
-                                   fields_.size(), order_.columns.size()));
-    }
-    for (std::size_t i = 0; i < fields_.size(); ++i) {
-      const std::string& expected = order_.columns[i].name;
-      if (!fields_[i]) {
-        return BadFormat(
-            fmt::format("column name mismatch in header line field {}: got null value "
-                        "(\"{}\"), expected \"{}\"",
-                        i + 1, order_.null, expected));
-      }
-      if (*fields_[i] != expected) {
-        return BadFormat(
-            fmt::format("column name mismatch in header line field {}: got \"{}\", expected \"{}\"",
-                        i + 1, *fields_[i], expected));
-      }
-    }
-    return {};
-  }
-
-  sql::SqlResult<std::optional<sql::Row>> ReadRow(std::string_view line) {
-    const std::vector<sql::Column>& columns = order_.columns;
-    sql::Row row;
-    if (columns.empty() && line.empty()) return row;
-    if (fields_.size() > columns.size()) return BadFormat("extra data after last expected column");
-    row.reserve(columns.size());
-    for (std::size_t i = 0; i < columns.size(); ++i) {
-      if (i == fields_.size()) {
-        return BadFormat(fmt::format("missing data for column \"{}\"", columns[i].name));
-      }
-      const std::optional<std::string_view> text = ValueOf(i);
-      if (!text) {
-        row.emplace_back();
-        continue;
-      }
-      auto value =
-          sql::FromText(columns[i].type, columns[i].modifier, *text, style_.For(columns[i].type));
-      if (!value) {
-        column_ = &columns[i];
-        return std::unexpected(std::move(value.error()));
-      }
-      row.push_back(std::move(*value));
-    }
-    return row;
-  }
-
-  /// With FORCE_NOT_NULL and FORCE_NULL, which are CSV's.
-  std::optional<std::string_view> ValueOf(std::size_t i) const {
-    const std::optional<std::string_view> text = fields_[i];
-    const auto is = [i](const std::vector<bool>& columns) {
-      return !columns.empty() && columns[i];
-    };
-    if (!text && is(order_.force_not_null)) return order_.null;
-    if (text && is(order_.force_null) && *text == order_.null) return std::nullopt;
-    return text;
-  }
-
-  const sql::CopyOrder& order_;
-  ClientStyle& style_;
-  const sql::Encoding* const encoding_;  // null: UTF-8
-  std::string undecoded_;                // the beginning of a character
-  sql::SqlStatus decoded_;               // an error comes after the lines before it
-  CopyLines lines_;
-  CopyFields fields_;
-  bool header_;  // it is still to come
-  std::uint64_t line_ = 0;
-  const sql::Column* column_ = nullptr;
+  sql::CopyTextReader text_;
 };
 
 /// [PG15 COPY, "Binary Format"]

@@ -1,9 +1,9 @@
 #pragma once
 
-#include <cstddef>
 #include <string>
 
 #include "door/postgres/rows.h"
+#include "sql/run/copy/copy_text_writer.h"
 #include "sql/session.h"
 
 namespace coterie::door::postgres {
@@ -20,21 +20,13 @@ class CopyWriter {
   void End(std::string& out);
 
  private:
-  sql::SqlStatus AppendFields(std::string& out, const sql::Row& row);
-  /// Replaces the characters from `begin` on that the encoding writes as ASCII, so that they are
-  /// protected like those.
-  sql::SqlStatus FoldToAscii(std::string& out, std::size_t begin) const;
-  /// Ends the line that `out` has from `begin` on, and converts it.
-  sql::SqlStatus EndLine(std::string& out, std::size_t begin) const;
-  /// Has what `out` holds from `begin` on read as one field.
-  void ProtectText(std::string& out, std::size_t begin) const;
-  void ProtectCsv(std::string& out, std::size_t begin, bool force, bool alone) const;
+  bool is_binary() const { return order_.format == sql::CopyOrder::Format::kBinary; }
 
   const sql::CopyOrder& order_;
   ClientStyle& style_;
   const RowWriter values_;
-  const sql::Encoding* const encoding_;  // of text and CSV; null: UTF-8
-  std::string before_;                   // the header of the binary format comes with what is first
+  const sql::CopyTextWriter text_;
+  std::string before_;  // the header of the binary format comes with what is first
 };
 
 }  // namespace coterie::door::postgres

@@ -4,11 +4,11 @@
 
 #include "base/assert.h"
 #include "base/testing/fuzzer.h"
-#include "door/postgres/copy_fields.h"
-#include "door/postgres/copy_lines.h"
 #include "door/postgres/errors.h"
 #include "door/postgres/parameters.h"
 #include "door/postgres/start_up.h"
+#include "sql/run/copy/copy_fields.h"
+#include "sql/run/copy/copy_lines.h"
 
 // Any bytes as a start-up packet, a Bind and lines of a COPY.
 COT_FUZZER(door_postgres_message_fuzz)(const std::uint8_t* data, std::size_t size) {
@@ -23,10 +23,10 @@ COT_FUZZER(door_postgres_message_fuzz)(const std::uint8_t* data, std::size_t siz
   (void)ReadFormats(fields);
   for (const auto format : {sql::CopyOrder::Format::kText, sql::CopyOrder::Format::kCsv}) {
     const sql::CopyOrder order{.format = format};
-    CopyLines lines(order);
+    sql::CopyLines lines(order);
     lines.Add(bytes);
     lines.End();
-    CopyFields cut;
+    sql::CopyFields cut;
     for (std::size_t n = 0;; ++n) {
       COT_ASSERT(n <= size);
       const auto line = lines.Next();

@@ -10,6 +10,8 @@
 #include "node/kind/lanes.h"
 #include "node/route/shard_client.h"
 #include "runtime/lane.h"
+#include "service/files/file_storage.h"
+#include "service/streams/stream_keyspaces.h"
 #include "sql/serve/server.h"
 
 namespace coterie::door::postgres {
@@ -37,6 +39,17 @@ PostgresDoorOptions OptionsOf(const Host& host, std::shared_ptr<sql::Server> ser
   return options;
 }
 
+/// `services` has the directory and the streams of the server's reactor.
+void ConnectServices(const Host& host, runtime::World& /*world*/, std::size_t reactor,
+                     sql::ClusterServices services, sql::Server* server) {
+  if (host.files != nullptr) {
+    services.files = [storage = host.files, reactor]() -> files::Service& {
+      return storage->On(reactor);
+    };
+  }
+  server->SetServices(std::move(services), nullptr);
+}
+
 }  // namespace
 
 std::unique_ptr<Door> NewDoor(const Host& host) {
@@ -49,6 +62,10 @@ std::unique_ptr<Door> NewDoor(const Host& host) {
   const auto server = std::make_shared<sql::Server>(host.world, host.shards.directory(),
                                                     host.control, &host.transport, &host.access);
   server->SetTempDir(host.config.data_dir);
+  ConnectServices(
+      host, host.world, 0,
+      {.directory = &host.shards.directory(), .streams = host.streams, .queues = host.queues},
+      server.get());
   auto door = std::make_unique<PostgresDoor>(
       host.world, OptionsOf(host, server, &host.access, 0, spread), server.get());
   if (spread == nullptr) return door;
@@ -58,6 +75,10 @@ std::unique_ptr<Door> NewDoor(const Host& host) {
     const auto own = std::make_shared<sql::Server>(world, at.shards->directory(), *at.control,
                                                    nullptr, at.access);
     own->SetTempDir(dir);
+    ConnectServices(
+        host, world, index,
+        {.directory = &at.shards->directory(), .streams = at.streams, .queues = at.streams},
+        own.get());
     const auto made =
         std::make_shared<PostgresDoor>(world, OptionsOf(host, own, at.access, index, spread));
     at.lane->Keep(made);

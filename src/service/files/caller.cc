@@ -79,7 +79,9 @@ FileStatus Caller::Admit() const {
 
 bool Caller::IsSuperuser(const Bucket& bucket) const {
   if (!access.on()) return true;
-  const access::Rights* const rights = identity ? access.RightsOf(*identity) : nullptr;
+  const access::Rights* const rights = acting_rights ? acting_rights()
+                                       : identity    ? access.RightsOf(*identity)
+                                                     : nullptr;
   const std::string root = bucket.name() + '/';
   return rights != nullptr &&
          rights->AllowsRange(access::kAdmin, keyspace::kFilesKeyspace, root, PrefixEnd(root));
@@ -97,8 +99,10 @@ bool Caller::IsInGroup(std::string_view group) const {
 bool Caller::May(Action action, const Bucket& bucket, const std::string& key,
                  const Object* object) const {
   if (!access.on()) return true;
-  const access::Rights* const rights =
-      identity && access.RedisRulesOf(*identity).empty() ? access.RightsOf(*identity) : nullptr;
+  const access::Rights* const rights = acting_rights ? acting_rights()
+                                       : identity && access.RedisRulesOf(*identity).empty()
+                                           ? access.RightsOf(*identity)
+                                           : nullptr;
   if (identity && rights == nullptr) return false;
   if (bucket.enforces_permissions() && !states_path_access && !IsSuperuser(bucket)) return false;
   const std::string root = bucket.name() + '/';

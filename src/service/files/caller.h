@@ -1,5 +1,6 @@
 #pragma once
 
+#include <functional>
 #include <optional>
 #include <string>
 #include <string_view>
@@ -34,6 +35,9 @@ struct Caller {
   /// Whether its front end sets Path::needs. If not, only a superuser may use a bucket that
   /// enforces permissions.
   bool states_path_access = false;
+  /// Set by SQL, whose current user may be a role without a login: the rights that count in the
+  /// place of the identity's. They are valid until the next suspension.
+  std::function<const access::Rights*()> acting_rights{};
 
   std::string user() const { return identity ? identity->user : ""; }
   /// Whether the permissions of the bucket's files do not bind it: it administers the bucket, or

@@ -404,7 +404,7 @@ runtime::Task<Result<Streams::Timed>> StreamKeyspaces::FindTime(StreamPartition 
   Request request;
   *request.mutable_partition() = std::move(place.partition);
   request.mutable_find_time()->set_time_ms(time_ms);
-  COT_CO_ASSIGN(const Reply reply, co_await AskHere(place.shard, std::move(request), deadline));
+  COT_CO_ASSIGN(const Reply reply, co_await AskFirmly(place.shard, std::move(request), deadline));
   co_return Timed{reply.offset(), reply.time_ms()};
 }
 

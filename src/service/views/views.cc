@@ -11,6 +11,7 @@
 #include "keyspace/traits.h"
 #include "resilience/backoff.h"
 #include "service/views/rows.h"
+#include "service/views/topic_position.h"
 
 namespace coterie::node {
 
@@ -143,6 +144,27 @@ Task<Result<std::shared_ptr<const ViewState>>> LookAt(ViewHost host, std::string
   co_return view;
 }
 
+/// Each partition has a position of its own, so no single number says how far such a view is.
+Task<Status> AwaitTopicView(ViewHost host, std::string name, std::string topic, ViewNeed need,
+                            Instant until) {
+  if (!need.newest) {
+    co_return Fail(ErrorCode::kInvalidArgument,
+                   "A view of a topic cannot wait for a token or a number. Use `--after now`.");
+  }
+  runtime::World& world = *host.world;
+  COT_CO_ASSIGN(const TopicExtents extents, co_await ExtentsOfTopic(host, topic));
+  for (resilience::Backoff backoff(resilience::kConflictRetry);;) {
+    COT_CO_ASSIGN(const ViewState view, co_await FindView(host, name, until + kReadWithin));
+    if (view.progress.empty()) co_return Fail(ErrorCode::kCorruptState, "view");
+    const std::uint64_t unread = CountUnread(extents, view.progress.front());
+    if (unread == 0) co_return Ok();
+    if (world.Now() >= until)
+      co_return Fail(ErrorCode::kViewBehind,
+                     fmt::format("behind '{}' by {} records", topic, unread));
+    co_await runtime::Sleep(world.executor(), backoff.Next());
+  }
+}
+
 }  // namespace
 
 Task<Status> ReadView(RangeTransaction* transaction, ViewState* out) {
@@ -193,6 +215,10 @@ Task<Status> AwaitView(ViewHost host, std::string name, ViewNeed need, Instant u
   if (!recalled) {
     COT_CO_ASSIGN(view, co_await LookAt(host, name, known, until + kReadWithin));
   }
+  if (view->definition.rows() == view::Definition::TOPIC) {
+    co_return co_await AwaitTopicView(host, std::move(name), view->definition.table(),
+                                      std::move(need), until);
+  }
   COT_CO_ASSIGN(const std::vector<std::uint64_t> wanted,
                 co_await WantedOf(host, view.get(), &need));
   for (resilience::Backoff backoff(resilience::kConflictRetry);;) {
@@ -220,6 +246,11 @@ Task<Status> AwaitView(ViewHost host, std::string name, ViewNeed need, Instant u
 }
 
 Task<Result<ViewLack>> LackOf(ViewHost host, const ViewState* view, std::size_t source) {
+  if (view->definition.rows() == view::Definition::TOPIC) {
+    COT_CO_ASSIGN(const TopicExtents extents,
+                  co_await ExtentsOfTopic(host, view->definition.table()));
+    co_return ViewLack{.count = CountUnread(extents, view->progress[source]), .unit = "records"};
+  }
   const std::string& name = view->definition.from(static_cast<int>(source));
   COT_CO_ASSIGN(const Count count, CountOf(*host.directory, name));
   COT_CO_ASSIGN(const std::uint64_t head, co_await HeadOf(host, name, count));

@@ -18,6 +18,7 @@
 
 namespace coterie::node {
 
+class Queues;
 class Streams;
 
 /// A view as its keyspace keeps it.
@@ -32,7 +33,8 @@ struct ViewHost {
   const Directory* directory;
   Feeds* feeds;
   Events* events;
-  Streams* streams = nullptr;  ///< for who works on an outbox
+  Streams* streams = nullptr;  ///< for outboxes, and views of topics
+  Queues* queues = nullptr;    ///< for views of topics
 };
 
 /// Errors: ErrorCode::kNoView; those of a transaction.

@@ -1,5 +1,5 @@
 coterie_library(coterie_sql_bind
-  SOURCES aggregates.cc argument_variables.cc assignments.cc body_effects.cc calls.cc coerce.cc collated_calls.cc collation_binder.cc
+  SOURCES aggregates.cc argument_variables.cc assignments.cc body_effects.cc calls.cc cluster_calls.cc coerce.cc collated_calls.cc collation_binder.cc
           columns.cc conflict.cc current_of.cc domains.cc expressions.cc extension_calls.cc from.cc function_rows.cc functions.cc groups.cc
           index_drift.cc insert.cc json_records.cc locking.cc merge.cc names.cc operators.cc order.cc ordered_sets.cc overloads.cc partitioning.cc recheck.cc
           routine_binder.cc routine_inliner.cc row_markers.cc row_values.cc rules.cc search_cycle.cc security.cc select.cc session_calls.cc

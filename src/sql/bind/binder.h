@@ -53,6 +53,8 @@ class Binder {
   std::size_t inlined_bodies() const { return inlined_; }
   /// Whether it names a function, an aggregate or an operator of a user, inlined or not.
   bool calls_routines() const { return calls_routines_; }
+  /// Whether it calls redis(), or a function of schema `coterie` that writes.
+  bool has_effects() const { return has_effects_; }
   bool calls_redis() const { return calls_redis_; }
   /// Whether it says so that it locks rows.
   bool locks() const { return locks_; }
@@ -148,6 +150,7 @@ class Binder {
                                            Privileges command, PolicyClause clause);
 
  private:
+  friend class ClusterCallBinder;
   friend class CollationBinder;
   friend class DomainBinder;
   friend class FunctionRowsBinder;
@@ -579,6 +582,7 @@ class Binder {
   bool calls_routines_ = false;
   Nodes operator_name_;  // of the operator that is being resolved; empty: a construct implies it
   bool operates_by_type_ = false;
+  bool has_effects_ = false;
   bool calls_redis_ = false;
   bool locks_ = false;
   bool counts_ = true;          // the rows that are changed are what the tag tells

@@ -5,6 +5,7 @@
 #include <string>
 #include <string_view>
 
+#include "sql/bind/cluster_calls.h"
 #include "sql/catalog/routines.h"
 #include "sql/parse/fields.h"
 #include "sql/parse/parser.h"
@@ -23,13 +24,13 @@ bool MentionsWord(std::string_view text, std::string_view lower) {
 
 }  // namespace
 
-BodyEffects EffectsOfOnlyStatement(const catalog::Function& function) {
+BodyEffects EffectsOfOnlyStatement(const catalog::Function& function, const Catalog& catalog) {
   const std::string& text =
       function.statements_size() == 1 ? function.statements(0).text() : function.body();
   if (IsPlpgsql(function) || text.size() > kInspectedBodyBytesMax) return {};
   const auto mentions = [&](std::string_view word) { return MentionsWord(text, word); };
   constexpr std::string_view kWords[] = {"insert", "update", "delete", "share"};
-  if (!mentions("redis") &&
+  if (!mentions("redis") && !mentions("coterie") &&
       (function.volatility() == "v" || std::ranges::none_of(kWords, mentions)))
     return {};
   const SqlResult<Parsed> parsed = Parse(text);
@@ -40,8 +41,14 @@ BodyEffects EffectsOfOnlyStatement(const catalog::Function& function) {
     if (kind == &pg_query__func_call__descriptor) {
       const auto* const call = reinterpret_cast<const PgQuery__FuncCall*>(node);
       out.calls_redis = out.calls_redis || LastWord(COT_NODES(call, funcname)) == "redis";
+      // With a user's function of that name, the nested statement finds out which is meant.
+      const SessionFunction* const own =
+          ClusterFunctionNamed(DottedNameOf(COT_NODES(call, funcname)));
+      out.has_effects = out.has_effects || out.calls_redis ||
+                        (own != nullptr && own->writes &&
+                         !catalog.HasFunctionNamed(LastWord(COT_NODES(call, funcname))));
     }
-    out.writes = out.writes || out.calls_redis || kind == &pg_query__insert_stmt__descriptor ||
+    out.writes = out.writes || out.has_effects || kind == &pg_query__insert_stmt__descriptor ||
                  kind == &pg_query__update_stmt__descriptor ||
                  kind == &pg_query__delete_stmt__descriptor ||
                  kind == &pg_query__locking_clause__descriptor;

@@ -1,14 +1,15 @@
 #pragma once
 
-#include "coterie/sql.pb.h"
+#include "sql/catalog/catalog.h"
 
 namespace coterie::sql {
 
 struct BodyEffects {
-  bool writes = false;  ///< it changes or locks rows, or calls redis()
+  bool writes = false;       ///< it changes or locks rows, or has effects
+  bool has_effects = false;  ///< see Binder::has_effects
   bool calls_redis = false;
 };
 /// What the text of a SQL function of one statement says. Nothing for any other function.
-BodyEffects EffectsOfOnlyStatement(const catalog::Function& function);
+BodyEffects EffectsOfOnlyStatement(const catalog::Function& function, const Catalog& catalog);
 
 }  // namespace coterie::sql

@@ -5,6 +5,7 @@
 #include <cctype>
 #include <utility>
 
+#include "sql/bind/cluster_calls.h"
 #include "sql/bind/collation_binder.h"
 #include "sql/bind/json_records.h"
 #include "sql/bind/ordered_sets.h"
@@ -193,6 +194,12 @@ SqlResult<ExprPtr> Binder::BindOverloadedCall(const PgQuery__FuncCall& call, boo
                                               std::vector<std::set<Place>> captures) {
   RoutineBinder routines(*this);
   COT_ASSIGN(RoutineBinder::Written written, routines.BindArguments(call));
+  COT_ASSIGN(ExprPtr of_cluster, ClusterCallBinder(*this).Bind(&written));
+  if (of_cluster != nullptr) {
+    if (const SqlStatus plain = CheckNoAggregateClauses(call); !plain)
+      return std::unexpected(At(plain.error(), call.location));
+    return of_cluster;
+  }
   const ExprPtr only = written.values.size() == 1 ? written.values[0] : nullptr;
   auto resolved = routines.Resolve(&written);
   if (!resolved && resolved.error().state == "42883" && only != nullptr &&

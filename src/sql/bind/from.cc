@@ -5,6 +5,7 @@
 
 #include "base/feature.h"
 #include "sql/bind/binder.h"
+#include "sql/bind/cluster_calls.h"
 #include "sql/bind/index_entry.h"
 #include "sql/bind/routine_binder.h"
 #include "sql/bind/row_markers.h"
@@ -246,6 +247,8 @@ SqlResult<FromItemPtr> Binder::BindTable(const PgQuery__RangeVar& name) {
     if (const SharedName* const shared = FindShared(name.relname))
       return BindSharedScan(*shared, name);
   }
+  COT_ASSIGN(FromItemPtr of_cluster, ClusterCallBinder(*this).BindAsTable(name));
+  if (of_cluster != nullptr) return of_cluster;
   const bool sees_transition = *name.schemaname == '\0' && depth_ == 0;
   TablePtr table = sees_transition ? FindTransitionTable(session_, name.relname) : nullptr;
   const bool is_transition = table != nullptr;

@@ -70,6 +70,10 @@ std::string OutParameterOf(const Expr& call) {
                                             : "";
 }
 
+bool IsStreamedCall(const Expr& call) {
+  return call.kind == Expr::Kind::kSession && call.session->open != nullptr;
+}
+
 /// (record, a record of the types that a column definition list names)
 SqlResult<Datum> CheckDefinedFields(std::span<const Datum> arguments, Execution&) {
   COT_TRY(CheckReturnedFields(arguments[0].array(), arguments[1].array().fields));
@@ -189,6 +193,11 @@ class FunctionRowsBinder {
           definitions[0]->column_def->location);
     }
     COT_ASSIGN(call->shape, ShapeOfDefinitions(definitions));
+    if (IsStreamedCall(value)) {
+      call->value = std::make_shared<Expr>(value);
+      call->value->modifier = binder_.session_.record_types.ModifierOf(call->shape->fields());
+      return {};
+    }
     if (value.routine == nullptr) {
       COT_ASSIGN(call->value, WithRecordShape(call->value, call->shape));
       call->checked = true;
@@ -245,7 +254,7 @@ class FunctionRowsBinder {
       ExprPtr field = Expr::Make(Expr::Kind::kField, column.type, {record});
       field->place.slot = static_cast<int>(i);
       field->modifier = column.modifier;
-      if (IsJsonRecordCall(*call.value)) {
+      if (IsJsonRecordCall(*call.value) || IsStreamedCall(*call.value)) {
         COT_ASSIGN(field, binder_.CheckInput(std::move(field)));
       }
       field_columns_.push_back(column.place.slot);

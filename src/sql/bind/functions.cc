@@ -38,6 +38,7 @@ void Binder::AddNeeds(const Binder& other) {
   inlined_ = std::max(inlined_, other.inlined_);
   queries_ += other.queries_;
   volatiles_ += other.volatiles_;
+  has_effects_ = has_effects_ || other.has_effects_;
   calls_redis_ = calls_redis_ || other.calls_redis_;
   for (const auto& [table, needed] : other.uses_) uses_[table] |= needed;
   for (const auto& [table, times] : other.reads_) reads_[table] += times;

@@ -411,7 +411,8 @@ SqlResult<ExprPtr> RoutineBinder::Call(Resolved resolved, bool inlines) {
   }
   // Unlike in PostgreSQL, a function of one statement may write whatever it is declared as: earlier
   // releases allowed that.
-  const BodyEffects effects = EffectsOfOnlyStatement(*function);
+  const BodyEffects effects = EffectsOfOnlyStatement(*function, *binder_.session_.catalog);
+  binder_.has_effects_ = binder_.has_effects_ || effects.has_effects;
   binder_.calls_redis_ = binder_.calls_redis_ || effects.calls_redis;
   const bool is_volatile = function->volatility() == "v" || effects.writes;
   if (is_volatile && function->volatility() != "v") {

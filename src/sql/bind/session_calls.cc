@@ -94,6 +94,7 @@ SqlResult<ExprPtr> Binder::BindSessionFunction(std::string_view name, Exprs* arg
   ExprPtr out = MakeSessionCall(*found, std::move(*arguments), session_);
   COT_TRY(SystemColumnBinder(*this).NoteCall(found->name));
   if (found->set) out->location = location;
+  has_effects_ = has_effects_ || found->on_keys;
   calls_redis_ = calls_redis_ || found->on_keys;
   calls_routines_ = calls_routines_ || found->runs_queries;
   if (IsVolatile(*out)) ++volatiles_;

@@ -1,6 +1,7 @@
 #pragma once
 
 #include <cstddef>
+#include <memory>
 #include <span>
 #include <string_view>
 #include <vector>
@@ -10,7 +11,9 @@
 
 namespace coterie::sql {
 
+class Cursor;
 class Execution;
+class RowShape;
 
 /// What looks at the session, the catalog or the keyspace, and so is no Function of types/.
 struct SessionFunction {
@@ -40,10 +43,18 @@ struct SessionFunction {
   // One of these.
   SqlResult<Datum> (*call)(std::span<const Datum> arguments, Execution& execution) = nullptr;
   runtime::Task<SqlResult<Datum>> (*ask)(Row arguments, Execution* execution) = nullptr;
+  /// Of a set of records that may be too large for an Array: FROM and select lists read this in the
+  /// place of `ask`. Each row has one value, a record of `shape`.
+  std::unique_ptr<Cursor> (*open)(Row arguments, std::shared_ptr<const RowShape> shape,
+                                  Execution& execution) = nullptr;
 };
 
-/// The functions of all layers, ordered by name.
+/// The functions of all layers, ordered by name, without those of schema `coterie`.
 std::span<const SessionFunction* const> AllSessionFunctions();
+/// Those of schema `coterie`, ordered by name. pg_proc does not list them, since their schema is in
+/// no catalog.
+std::span<const SessionFunction* const> AllClusterFunctions();
+inline constexpr std::string_view kClusterFunctionPrefix = "coterie.";
 
 std::span<const SessionFunction* const> SessionFunctionsNamed(std::string_view name);
 

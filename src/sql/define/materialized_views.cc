@@ -73,7 +73,7 @@ Task<SqlStatus> Definer::CreateMaterializedView(const PgQuery__CreateTableAsStmt
   COT_CO_ASSIGN(Relation view, std::move(fresh));
   Binder binder = NewBinder();
   COT_CO_ASSIGN(const Query query, binder.BindStatement(s->query));
-  if (binder.writes() || binder.calls_redis())
+  if (binder.writes() || binder.has_effects())
     co_return Refuse("0A000", "materialized views must not use data-modifying statements");
   COT_CO_TRY(SetQuery(s->query, &view));
   COT_CO_TRY(AddColumns(query.columns, COT_NODES(s->into, col_names), &view));

@@ -184,7 +184,7 @@ SqlResult<BindingPtr> BindSimple(Resolver::Call call, const Fragment& fragment,
   Binder binder(call.session, fragment.text, {});
   binder.SetVariables(&resolver);
   SqlResult<ExprPtr> bound = binder.BindExpression(expression);
-  if (!bound || HasSubquery(**bound) || binder.calls_redis() || !binder.uses().empty())
+  if (!bound || HasSubquery(**bound) || binder.has_effects() || !binder.uses().empty())
     return BindingPtr();
   TypeRef type = wanted;
   if (type.type == 0 && (*bound)->type == type_oid::kUnknown) type.type = type_oid::kText;

@@ -5,6 +5,7 @@
 #include <cctype>
 #include <utility>
 
+#include "sql/bind/cluster_calls.h"
 #include "sql/print/printer.h"
 #include "sql/types/coercion.h"
 #include "sql/types/names.h"
@@ -112,6 +113,22 @@ DefinitionPrinter::Term DefinitionPrinter::MakeFieldCall(const std::string& name
           .type = result};
 }
 
+DefinitionPrinter::Term DefinitionPrinter::PrintClusterCall(const CallSignature& call,
+                                                            const SessionFunction& function,
+                                                            Terms arguments) {
+  const auto positions = PlaceClusterArguments(call, function);
+  Name texts;
+  const std::size_t positional = arguments.size() - call.names.size();
+  for (std::size_t i = 0; i < arguments.size(); ++i) {
+    const Oid type = positions ? function.arguments[(*positions)[i]] : 0;
+    const Term argument =
+        type == 0 ? Settled(std::move(arguments[i])) : Coerced(std::move(arguments[i]), type);
+    texts.push_back((i < positional ? "" : Quoted(call.names[i - positional]) + " => ") +
+                    argument.text);
+  }
+  return {.text = fmt::format("{}({})", function.name, Listed(texts)), .form = Form::kCall};
+}
+
 DefinitionPrinter::Term DefinitionPrinter::PrintCall(const Node* node) {
   const PgQuery__FuncCall& call = *node->func_call;
   CallSignature signature{.name = NameOf(COT_NODES(&call, funcname)),
@@ -126,6 +143,8 @@ DefinitionPrinter::Term DefinitionPrinter::PrintCall(const Node* node) {
   const std::string& name = signature.name.back();
   const Expr& bound = Bound(node);
   if (failed_) return {};
+  if (const SessionFunction* const of_cluster = ChooseClusterFunction(signature, names_))
+    return PrintClusterCall(signature, *of_cluster, std::move(arguments));
   ChosenFunction function = ChooseFunction(signature, &bound);
   if (function.is_cast) return CastTo(std::move(arguments[0]), {bound.type});
   if (function.types.empty() && call.over != nullptr)

@@ -187,6 +187,9 @@ class DefinitionPrinter {
 
   // calls.cc
   Term PrintCall(const Node* node);
+  /// Of a function of schema `coterie`.
+  Term PrintClusterCall(const CallSignature& call, const SessionFunction& function,
+                        Terms arguments);
   /// A call that the text writes as a field.
   Term MakeFieldCall(const std::string& name, Term argument);
   /// `bound`: the call as it was bound; null: that is not known.

@@ -256,6 +256,8 @@ void Execution::Reset() {
   if (!lists.empty()) lists.clear();
   if (!value_sets.empty()) value_sets.clear();
   function_rows.clear();
+  consumed_rows.clear();
+  external_bounds.reset();
   system_rows.reset();
   sample_seed = 0;
   for (const auto& [expression, answer] : kept_) memory_ -= BytesOf(answer);

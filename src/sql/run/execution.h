@@ -28,6 +28,7 @@ class ScanPrefetcher;
 class SystemRowCache;
 class ValueSet;
 class Work;
+struct ExternalBounds;
 struct SessionState;
 
 /// What a statement may keep in memory at once: rows that it sorts, groups and joins, and the
@@ -246,6 +247,10 @@ class Execution {
   std::unordered_map<const Expr*, std::shared_ptr<ValueSet>> value_sets;
   /// The rows of users' functions in FROM whose arguments are the same for the whole statement.
   std::map<const Expr*, std::shared_ptr<RowStore>> function_rows;
+  /// The same of the functions of schema `coterie` that write.
+  std::map<const Expr*, Row> consumed_rows;
+  /// Which records and objects the statement reads, so that all its scans agree (sql/external/).
+  std::shared_ptr<ExternalBounds> external_bounds;
 };
 
 /// What a cursor holds in memory, as long as it does.

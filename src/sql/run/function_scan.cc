@@ -1,3 +1,4 @@
+#include <fmt/format.h>
 
 #include <algorithm>
 #include <utility>
@@ -29,7 +30,15 @@ class Elements {
   /// `in_from` false: it is in a select list.
   Task<SqlStatus> Begin(Frame frame, bool in_from, Memory* memory) {
     if (call_.routine != nullptr && ReturnsSet(call_)) co_return co_await Invoke(frame, in_from);
+    if (call_.session != nullptr && call_.session->open != nullptr) co_return co_await Open(frame);
     const bool set = ReturnsSet(call_);
+    // What consumes must not do so again when its scan starts over.
+    const bool once =
+        set && in_from && call_.session != nullptr && call_.session->writes && HasFixedArguments();
+    if (const auto known = x_.consumed_rows.find(&call_); known != x_.consumed_rows.end()) {
+      all_ = known->second;
+      co_return SqlStatus();
+    }
     series_ =
         set && call_.kind == Expr::Kind::kCall && call_.call.function->name == "generate_series";
     Row values;
@@ -55,6 +64,7 @@ class Elements {
     } else if (!values[0].is_null()) {
       all_ = values[0].array().elements;
     }
+    if (once) co_return x_.Keep(x_.consumed_rows[&call_] = all_);
     co_return SqlStatus();
   }
 
@@ -62,9 +72,11 @@ class Elements {
   bool has_rows() const { return rows_ != nullptr; }
   /// Whether its next row has to be computed by Resume.
   bool is_suspended() const {
+    if (stream_ != nullptr) return at_ == all_.size();
     return rest_ != nullptr && rest_->has_more() && at_ == rows_->size();
   }
   Task<SqlStatus> Resume(std::size_t count) {
+    if (stream_ != nullptr) co_return co_await ReadStream(count);
     x_.subqueries.Invalidate();
     COT_CO_TRY(
         co_await RunAsRoutine(&x_.session, call_.routine->function.get(), rest_->Resume(count)));
@@ -94,13 +106,38 @@ class Elements {
   }
 
  private:
-  /// As in PostgreSQL, a function in FROM is not called again for the same arguments when its scan
-  /// starts over.
-  Task<SqlStatus> Invoke(Frame frame, bool in_from) {
+  bool HasFixedArguments() const {
     const auto is_fixed = [](const ExprPtr& e) {
       return IsFixed(*e) && !IsVolatile(*e) && !HasSubquery(*e);
     };
-    const bool once = in_from && std::ranges::all_of(call_.arguments, is_fixed);
+    return std::ranges::all_of(call_.arguments, is_fixed);
+  }
+
+  Task<SqlStatus> Open(Frame frame) {
+    RowShapePtr shape = x_.session.record_types.ShapeOf(call_.modifier);
+    if (shape == nullptr) {
+      co_return Refuse("42601",
+                       fmt::format("{} must be called in FROM, with a column definition list",
+                                   call_.session->name));
+    }
+    Row arguments;
+    COT_CO_TRY(co_await x_.Compute(&call_.arguments, frame, &arguments));
+    stream_ = call_.session->open(std::move(arguments), std::move(shape), x_);
+    co_return SqlStatus();
+  }
+  Task<SqlStatus> ReadStream(std::size_t count) {
+    all_.clear();
+    at_ = 0;
+    COT_CO_ASSIGN(Batch rows, co_await stream_->Next(std::min(count, kBatchRows.value())));
+    if (rows.empty()) stream_.reset();
+    for (Row& row : rows) all_.push_back(std::move(row[0]));
+    co_return SqlStatus();
+  }
+
+  /// As in PostgreSQL, a function in FROM is not called again for the same arguments when its scan
+  /// starts over.
+  Task<SqlStatus> Invoke(Frame frame, bool in_from) {
+    const bool once = in_from && HasFixedArguments();
     if (const auto known = x_.function_rows.find(&call_); known != x_.function_rows.end()) {
       rows_ = known->second;
       co_return SqlStatus();
@@ -142,6 +179,7 @@ class Elements {
   std::vector<Datum> all_;
   std::shared_ptr<RowStore> rows_;
   std::unique_ptr<SqlFunctionRows> rest_;  // it adds to rows_
+  std::unique_ptr<Cursor> stream_;         // it refills all_; null also at its end
   std::size_t at_ = 0;
 };
 

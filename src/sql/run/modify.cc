@@ -115,7 +115,7 @@ class InsertCursor final : public Cursor {
 };
 
 bool CallsOnKeys(const ExprPtr& e) {
-  return e != nullptr && ((e->session != nullptr && e->session->on_keys) ||
+  return e != nullptr && ((e->session != nullptr && (e->session->on_keys || e->session->writes)) ||
                           std::ranges::any_of(e->arguments, CallsOnKeys));
 }
 

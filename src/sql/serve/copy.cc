@@ -6,8 +6,10 @@
 
 #include "sql/bind/binder.h"
 #include "sql/bind/no_parameters.h"
+#include "sql/external/object_url.h"
 #include "sql/parse/fields.h"
 #include "sql/plan/planner.h"
+#include "sql/run/copy/copy_characters.h"
 #include "sql/serve/commands.h"
 #include "sql/types/encodings/encoding.h"
 #include "sql/types/texts.h"
@@ -113,19 +115,7 @@ SqlStatus CheckCopyOptions(const CopyOrder& order, const std::set<std::string_vi
                                          order.from_client ? "TO" : "FROM"));
     }
   }
-  constexpr std::string_view kLineEnds = "\r\n";
-  constexpr std::string_view kInEscapes = "\\.abcdefghijklmnopqrstuvwxyz0123456789";
-  if (kLineEnds.contains(order.delimiter) ||
-      order.null.find_first_of(kLineEnds) != std::string::npos)
-    return Refuse("22023",
-                  "COPY delimiter and null representation cannot use newline or carriage return");
-  if (!csv && kInEscapes.contains(order.delimiter))
-    return Refuse("22023", fmt::format("COPY delimiter cannot be \"{}\"", order.delimiter));
-  if (csv && order.delimiter == order.quote)
-    return Refuse("22023", "COPY delimiter and quote must be different");
-  if (order.null.contains(order.delimiter) || (csv && order.null.contains(order.quote)))
-    return Refuse("0A000", "COPY delimiter and quote must not appear in the NULL specification");
-  return {};
+  return CheckCopyCharacters(order);
 }
 
 SqlStatus ReadOptions(Nodes options, CopyOrder* order) {
@@ -157,10 +147,14 @@ SqlResult<bool> IsOptionOn(const PgQuery__DefElem& option) {
 
 SqlStatus PrepareCopy(SqlSession& session, Statement* statement) {
   const PgQuery__CopyStmt& s = *statement->node()->copy_stmt;
-  if (s.is_program || *s.filename != '\0') {
-    return Refuse("0A000", "COPY reads from and writes to clients only: use STDIN or STDOUT");
+  const std::string_view file = s.filename;
+  if (s.is_program || (!file.empty() && !HasObjectScheme(file))) {
+    return std::unexpected(
+        SqlError{.state = "0A000",
+                 .message = "COPY cannot use the files or programs of a node",
+                 .hint = "Use STDIN, STDOUT, or an object of this cluster: 's3://bucket/key'."});
   }
-  COT_TRY(CheckFields(s.base, "relation query attlist is_from options where_clause"));
+  COT_TRY(CheckFields(s.base, "relation query attlist is_from filename options where_clause"));
   auto order = std::make_shared<CopyOrder>();
   order->from_client = s.is_from;
   Binder binder(session.state(), statement->text, {});
@@ -170,6 +164,7 @@ SqlStatus PrepareCopy(SqlSession& session, Statement* statement) {
       return Refuse("0A000", "COPY query must have a RETURNING clause");
     COT_TRY(RefuseParameters(binder));
     statement->locks = binder.locks();
+    statement->has_effects = binder.has_effects();
     statement->calls_redis = binder.calls_redis();
     COT_ASSIGN(statement->plan, PlanQuery(query, binder.column_ids(), session.state()));
     order->columns = std::move(query.columns);
@@ -201,8 +196,11 @@ SqlStatus PrepareCopy(SqlSession& session, Statement* statement) {
   statement->uses = binder.uses();
   statement->table_locks = LocksOfStatement(*statement->catalog, binder.uses());
   COT_TRY(ReadOptions(COT_NODES(&s, options), order.get()));
+  if (!file.empty() && order->format == Format::kBinary)
+    return Refuse("0A000", "COPY with an object supports the formats text and csv, but not binary");
+  statement->copy_object = file;
   statement->tag = "COPY";
-  statement->writes = s.is_from || binder.writes() || binder.calls_redis();
+  statement->writes = s.is_from || binder.writes() || binder.has_effects();
   statement->copy = std::move(order);
   return {};
 }

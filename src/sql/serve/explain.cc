@@ -198,7 +198,7 @@ SqlStatus PrepareExplain(SqlSession& session, Statement* statement) {
     statement->table_locks = LocksOfStatement(*statement->catalog, binder.uses());
     COT_TRY(bound);
     COT_ASSIGN(statement->parameters, binder.Parameters());
-    writes = binder.writes() || binder.calls_redis();
+    writes = binder.writes() || binder.has_effects();
     may_write = binder.may_write();
   }
   COT_ASSIGN(const ExplainOptions options, ReadExplainOptions(s));

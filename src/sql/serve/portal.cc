@@ -42,7 +42,7 @@ bool MayHaveMissedRefresh(const Statement& statement, const Work* work, const Sq
 }
 
 bool WritesOnlyTemporaryTables(const Statement& statement) {
-  return statement.has_plan() && !statement.calls_redis &&
+  return statement.has_plan() && !statement.has_effects &&
          std::ranges::all_of(statement.uses, [&](const auto& use) {
            const Privileges needed = use.second;
            return use.first >= kFirstTemporaryOid ||

@@ -283,6 +283,7 @@ std::shared_ptr<Database> Server::DatabaseOf(const std::string& name, ShardId id
   database->host.being_restored = [this, name] { return control_.IsBeingRestored(name); };
   ShareKeyspaces(database.get());
   database->host.temp_dir = temp_dir_;
+  if (services_.directory != nullptr) database->host.services = &services_;
   ShareStatistics(database.get(), name);
   database->channels().OnNotify(
       [this, name](std::span<const Notifier::Notification> all) { Notify(name, all); });

@@ -16,6 +16,7 @@
 #include "sql/serve/shared_trees.h"
 #include "sql/session.h"
 #include "sql/state/activity/monitor.h"
+#include "sql/state/cluster_services.h"
 #include "sql/state/database.h"
 #include "sql/state/offloader.h"
 
@@ -46,6 +47,12 @@ class Server {
 
   /// What redis() does in databases that are connected to from now on; it outlives all statements.
   void SetKeyCommands(node::KeyCommands* commands) { key_commands_ = commands; }
+  /// What the functions of schema `coterie` use. Call it before the first session.
+  void SetServices(ClusterServices services, std::shared_ptr<node::RelayClient> relay) {
+    relay_ = std::move(relay);
+    services_ = std::move(services);
+    services_.relay = relay_.get();
+  }
   /// Where statements put rows that do not fit in memory.
   void SetTempDir(std::string directory) { temp_dir_ = std::move(directory); }
 
@@ -132,6 +139,8 @@ class Server {
   node::Peers* const peers_;
   node::AccessControl* const access_;
   node::KeyCommands* key_commands_ = nullptr;
+  std::shared_ptr<node::RelayClient> relay_;
+  ClusterServices services_;  // without a directory: there are only tables
   std::string temp_dir_;
   std::shared_ptr<Siblings> siblings_;  // null: the node has one reactor
   std::size_t index_ = 0;

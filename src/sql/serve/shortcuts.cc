@@ -102,7 +102,7 @@ bool StatementPortal::HasLocksToConfirm() const {
 // The parents of foreign keys do not count, since a referenced table gets no unconfirmed locks.
 bool StatementPortal::MayReachWrittenTable(const Work& work) const {
   if (variant_ == nullptr || variant_->reads.anything || !variant_->reads.trees.empty() ||
-      statement_->calls_routines || statement_->calls_redis) {
+      statement_->calls_routines || statement_->has_effects) {
     return true;
   }
   const Catalog& catalog = *statement_->catalog;

@@ -12,6 +12,7 @@
 #include "sql/scoped_assign.h"
 #include "sql/serve/commands.h"
 #include "sql/serve/nested_statements.h"
+#include "sql/serve/object_copy.h"
 #include "sql/serve/portal.h"
 #include "sql/state/activity/monitor.h"
 #include "sql/state/activity/transaction_ids.h"
@@ -242,6 +243,7 @@ Task<SqlResult<std::unique_ptr<Portal>>> SqlSession::Bind(
                     values.size(), statement->parameters.size()));
   }
   alone_ = false;
+  if (!statement->copy_object.empty()) co_return NewObjectCopyPortal(*this, statement);
   co_return std::make_unique<StatementPortal>(*this, statement, std::move(values));
 }
 

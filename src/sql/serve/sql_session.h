@@ -45,6 +45,8 @@ class SqlSession final : public Session {
   runtime::Task<SqlResult<std::unique_ptr<Portal>>> Bind(std::shared_ptr<const Prepared> statement,
                                                          Row values) override;
   void Alone() override { alone_ = true; }
+  /// Takes that back: the statement is committed by EndImplicit.
+  void CommitLater() { alone_ = false; }
   runtime::Task<SqlStatus> EndImplicit() override;
   void Fail() override;
   SqlStatus CheckRunnable(const Prepared& statement) override {

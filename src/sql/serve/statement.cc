@@ -86,8 +86,9 @@ SqlStatus BindStatement(SqlSession& session, Statement* statement, std::vector<O
   statement->locks = binder.locks();
   statement->uses = binder.uses();
   statement->calls_routines = binder.calls_routines();
+  statement->has_effects = binder.has_effects();
   statement->calls_redis = binder.calls_redis();
-  statement->writes = statement->writes || binder.calls_redis();
+  statement->writes = statement->writes || binder.has_effects();
   return {};
 }
 

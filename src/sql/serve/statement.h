@@ -28,6 +28,7 @@ struct Statement final : Prepared {
   bool writes = false;
   bool may_write = false;  ///< it calls a volatile routine, which may write
   bool calls_routines = false;
+  bool has_effects = false;  ///< Binder::has_effects
   bool calls_redis = false;
   bool locks = false;            ///< FOR UPDATE and its like
   TableUses uses{};              ///< Binder::uses
@@ -37,6 +38,7 @@ struct Statement final : Prepared {
   /// A column that clients are given as text: regclass and its like are names to people.
   std::shared_ptr<const CopyOrder> copy{};
   std::shared_ptr<const Insert> copy_plan{};  ///< COPY FROM
+  std::string copy_object{};                  ///< the URL that COPY reads or writes; "": the client
 
   std::uint64_t stamp = 0;                      ///< PlanStamp when it was bound
   std::shared_ptr<const ProcedureCall> call{};  ///< of CALL; else null

@@ -1,5 +1,11 @@
 #pragma once
 
+#include <functional>
+
+namespace coterie::files {
+class Service;
+}
+
 namespace coterie::node {
 class Directory;
 class Queues;
@@ -16,6 +22,8 @@ struct ClusterServices {
   node::Streams* streams = nullptr;
   node::Queues* queues = nullptr;
   node::RelayClient* relay = nullptr;
+  /// Empty: the node has no file storage.
+  std::function<files::Service&()> files{};
 };
 
 }  // namespace coterie::sql

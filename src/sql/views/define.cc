@@ -21,6 +21,7 @@
 #include "sql/views/outbox_log.h"
 #include "sql/views/query.h"
 #include "sql/views/source.h"
+#include "sql/views/topic_source.h"
 
 namespace coterie::sql {
 
@@ -55,10 +56,11 @@ Result<Definition::Rows> RowsOf(const placement::ClusterMap& map, const std::str
   if (traits.model == keyspace::Model::kKv || traits.model == keyspace::Model::kRanges) {
     return Definition::KEYS;
   }
-  return Fail(ErrorCode::kUnimplemented,
-              fmt::format("Keyspace '{}' is {}: views are made from changes that have an order, "
-                          "those of raft and primary keyspaces, of ranges, and events.",
-                          name, traits.name));
+  return Fail(
+      ErrorCode::kUnimplemented,
+      fmt::format("Keyspace '{}' is {}: views are made from changes that have an order, "
+                  "those of raft and primary keyspaces, of ranges, of events and of topics.",
+                  name, traits.name));
 }
 
 /// Null: it has none. `view` gets the database's locale and word rules. Error XX001.
@@ -145,6 +147,32 @@ Task<Status> AddJoined(node::ViewHost host, const ViewTable* table, Definition* 
   co_return Fail(ErrorCode::kInvalidArgument, fmt::format("There is no table '{}'.", table->name));
 }
 
+/// Sets the keyspaces, the kind of rows, and a table's columns.
+Task<Status> AddSources(node::ViewHost host, std::vector<std::string> from, Definition* out) {
+  COT_CO_ASSIGN(const auto of_topic, co_await KeyspaceOfViewedTopic(host, from, out->table()));
+  if (of_topic) {
+    if (out->mode() == Definition::OUTBOX)
+      co_return Fail(ErrorCode::kUnimplemented, "An outbox cannot be made from a topic.");
+    out->set_rows(Definition::TOPIC);
+    out->add_from(*of_topic);
+    co_return Ok();
+  }
+  const placement::ClusterMapPtr map = host.directory->map();
+  for (std::size_t i = 0; i < from.size(); ++i) {
+    COT_CO_ASSIGN(const Definition::Rows rows, RowsOf(*map, from[i]));
+    if (i > 0 && rows != out->rows()) {
+      co_return Fail(ErrorCode::kInvalidArgument, "Keys and events are different rows.");
+    }
+    out->set_rows(rows);
+    out->add_from(from[i]);
+  }
+  const placement::Keyspace& first = *map->Find(from.front());
+  if (from.size() == 1 && keyspace::TraitsOf(first.promise).model == keyspace::Model::kRanges) {
+    COT_CO_TRY(co_await LookUpColumns(host, &from.front(), &out->select(), out));
+  }
+  co_return Ok();
+}
+
 }  // namespace
 
 Task<Result<Definition>> DefineView(node::ViewHost host, std::string name,
@@ -177,21 +205,11 @@ Task<Result<Definition>> DefineView(node::ViewHost host, std::string name,
   out.set_common_types(HasFeature(map->active_version, Feature::kSqlCommonTypes));
   out.set_schema(table->schema);
   out.set_table(table->name);
-  for (std::size_t i = 0; i < from.size(); ++i) {
-    COT_CO_ASSIGN(const Definition::Rows rows, RowsOf(*map, from[i]));
-    if (i > 0 && rows != out.rows()) {
-      co_return Fail(ErrorCode::kInvalidArgument, "Keys and events are different rows.");
-    }
-    out.set_rows(rows);
-    out.add_from(from[i]);
-  }
-  const placement::Keyspace& first = *map->Find(from.front());
-  if (from.size() == 1 && keyspace::TraitsOf(first.promise).model == keyspace::Model::kRanges) {
-    COT_CO_TRY(co_await LookUpColumns(host, &from.front(), &out.select(), &out));
-  }
+  COT_CO_TRY(co_await AddSources(host, from, &out));
   if (tables->size() > 1) COT_CO_TRY(co_await AddJoined(host, &tables->back(), &out));
   if (out.rows() != Definition::TABLE) {
-    const bool named = table->name == kAll || (from.size() == 1 && table->name == from.front());
+    const bool named = out.rows() == Definition::TOPIC || table->name == kAll ||
+                       (from.size() == 1 && table->name == from.front());
     if (!named) {
       co_return Fail(ErrorCode::kInvalidArgument,
                      fmt::format("FROM names '{}': the rows of all keyspaces of a view are called "
@@ -233,6 +251,8 @@ Task<Result<Definition>> RedefineView(node::ViewHost host, Definition definition
 }
 
 Task<Result<std::string>> WhyViewStopped(node::ViewHost host, Definition definition) {
+  if (definition.rows() == Definition::TOPIC)
+    co_return co_await WhyTopicViewStopped(host, std::move(definition));
   if (definition.rows() != Definition::TABLE) co_return "";
   std::vector<Definition*> tables(1, &definition);
   if (definition.has_joined()) tables.push_back(definition.mutable_joined());

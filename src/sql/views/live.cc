@@ -98,7 +98,7 @@ Task<Result<std::optional<std::string>>> ComputeRow(node::ViewHost host,
   const ViewSelect& select = (*query)->select();
   const Extents unknown;
   runtime::Reservation memory(*host.world, runtime::MemoryConsumer::kSql);
-  Folding folding(**query, definition.rows() == view::Definition::EVENTS, unknown);
+  Folding folding(**query, IsAppendOnly(definition), unknown);
   for (int i = 0; i < definition.from_size(); ++i) {
     COT_CO_ASSIGN(const auto rows, OpenNewestRows(host, definition, i, StreamOf(select, key)));
     const std::string* const only = select.grouped ? nullptr : &key;

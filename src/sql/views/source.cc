@@ -10,12 +10,14 @@
 #include "base/knob.h"
 #include "keyspace/traits.h"
 #include "service/feeds/position.h"
+#include "sql/external/topic_records.h"
 #include "sql/types/extensions/hstore.h"
 #include "sql/types/json.h"
 #include "sql/types/texts.h"
 #include "sql/types/type.h"
 #include "sql/views/outbox_log.h"
 #include "sql/views/table_feed.h"
+#include "sql/views/topic_source.h"
 
 namespace coterie::sql {
 
@@ -32,7 +34,7 @@ constexpr Duration kAnswerWithin = 5s;
 constexpr std::int64_t kTimestampEpochMs = 946'684'800'000;
 
 struct NamedType {
-  const char* name;
+  std::string_view name;
   Oid type;
 };
 constexpr NamedType kKeyColumns[] = {
@@ -273,6 +275,8 @@ void AppendCopied(std::string_view text, char between, std::string& out) {
 Result<std::unique_ptr<RowSource>> OpenRows(const node::ViewHost& host,
                                             const Definition& definition, int source,
                                             const std::string& position) {
+  if (definition.rows() == Definition::TOPIC)
+    return OpenTopicRows(host, definition.table(), position);
   const std::string& keyspace = definition.from(source);
   const placement::ClusterMapPtr map = host.directory->map();
   const placement::Keyspace* const found = map->Find(keyspace);
@@ -319,11 +323,14 @@ Result<std::unique_ptr<RowSource>> OpenNewestRows(const node::ViewHost& host,
 std::vector<view::Column> ColumnsOf(Definition::Rows rows) {
   std::vector<view::Column> out;
   const auto add = [&out](const NamedType& one) {
-    out.emplace_back().set_name(one.name);
+    out.emplace_back().set_name(std::string(one.name));
     out.back().set_type(one.type);
   };
   if (rows == Definition::KEYS) std::ranges::for_each(kKeyColumns, add);
   if (rows == Definition::EVENTS) std::ranges::for_each(kEventColumns, add);
+  if (rows != Definition::TOPIC) return out;
+  for (const SessionFunction::Output& one : TopicOutputs(/*as_bytes=*/false))
+    add({.name = one.name, .type = one.type});
   return out;
 }
 

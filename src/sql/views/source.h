@@ -45,6 +45,12 @@ Result<std::unique_ptr<RowSource>> OpenNewestRows(const node::ViewHost& host,
                                                   const view::Definition& definition, int source,
                                                   std::string stream);
 
+/// Whether its rows only ever come, and are never changed or removed.
+inline bool IsAppendOnly(const view::Definition& definition) {
+  return definition.rows() == view::Definition::EVENTS ||
+         definition.rows() == view::Definition::TOPIC;
+}
+
 /// The columns of rows that are no table's.
 std::vector<view::Column> ColumnsOf(view::Definition::Rows rows);
 

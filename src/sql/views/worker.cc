@@ -369,7 +369,7 @@ Task<Status> ViewWorker::Take(std::size_t source, ViewQuery* query, const Batch*
   const bool building = keyspace_ != view_.definition.name();
   const bool noted = world_.Now() < written_[source] + (building ? kWait : kNoteAgain);
   if (batch->quiet && noted && (progress.built() || !cut->all)) co_return Ok();
-  Folding folding(*query, view_.definition.rows() == view::Definition::EVENTS, extents_);
+  Folding folding(*query, IsAppendOnly(view_.definition), extents_);
   view::Progress after = progress;
   std::optional<Joining> joining;
   if (query->select().join) {

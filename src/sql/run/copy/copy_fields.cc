@@ -1,14 +1,14 @@
-#include "door/postgres/copy_fields.h"
+#include "sql/run/copy/copy_fields.h"
 
 #include "base/text.h"
 
-namespace coterie::door::postgres {
+namespace coterie::sql {
 namespace {
 
-int OctalDigit(char c) { return c >= '0' && c <= '7' ? c - '0' : -1; }
+int CopyOctalDigit(char c) { return c >= '0' && c <= '7' ? c - '0' : -1; }
 
 /// Up to `digits_max` digits off the front of `text`, as one byte.
-char TakeNumber(std::string_view& text, int (*digit)(char), int base, int digits_max) {
+char TakeCopyNumber(std::string_view& text, int (*digit)(char), int base, int digits_max) {
   int value = 0;
   for (int n = 0; n < digits_max && !text.empty() && digit(text.front()) >= 0; ++n) {
     value = value * base + digit(text.front());
@@ -18,15 +18,15 @@ char TakeNumber(std::string_view& text, int (*digit)(char), int base, int digits
 }
 
 /// What stands behind a backslash, taken off the front of `text`. Requires: it is not empty.
-char TakeEscaped(std::string_view& text) {
+char TakeCopyEscape(std::string_view& text) {
   const char c = text.front();
-  if (OctalDigit(c) >= 0) return TakeNumber(text, OctalDigit, 8, 3);
+  if (CopyOctalDigit(c) >= 0) return TakeCopyNumber(text, CopyOctalDigit, 8, 3);
   text.remove_prefix(1);
   switch (c) {
     case 'x':
       return text.empty() || text::HexDigit(text.front()) < 0
                  ? c
-                 : TakeNumber(text, text::HexDigit, 16, 2);
+                 : TakeCopyNumber(text, text::HexDigit, 16, 2);
     case 'b':
       return '\b';
     case 'f':
@@ -46,20 +46,19 @@ char TakeEscaped(std::string_view& text) {
 
 }  // namespace
 
-sql::SqlStatus CopyFields::Cut(std::string_view line, const sql::CopyOrder& order) {
+SqlStatus CopyFields::Cut(std::string_view line, const CopyOrder& order) {
   bytes_.clear();
   fields_.clear();
-  if (order.format == sql::CopyOrder::Format::kCsv) return CutCsv(line, order);
+  if (order.format == CopyOrder::Format::kCsv) return CutCsv(line, order);
   CutText(line, order);
   return {};
 }
 
-void CopyFields::End(std::size_t begin, std::string_view raw, const sql::CopyOrder& order,
-                     bool quoted) {
+void CopyFields::End(std::size_t begin, std::string_view raw, const CopyOrder& order, bool quoted) {
   fields_.push_back({begin, bytes_.size(), !quoted && raw == order.null});
 }
 
-void CopyFields::CutText(std::string_view line, const sql::CopyOrder& order) {
+void CopyFields::CutText(std::string_view line, const CopyOrder& order) {
   for (std::string_view rest = line;;) {
     const std::string_view field = rest;
     const std::size_t begin = bytes_.size();
@@ -71,7 +70,7 @@ void CopyFields::CutText(std::string_view line, const sql::CopyOrder& order) {
       // A backslash at the end protects nothing, and is dropped.
       if (rest.size() < 2 || rest.front() == order.delimiter) break;
       rest.remove_prefix(1);
-      bytes_ += TakeEscaped(rest);
+      bytes_ += TakeCopyEscape(rest);
     }
     End(begin, field.substr(0, field.size() - rest.size()), order, /*quoted=*/false);
     if (rest.empty() || rest.front() != order.delimiter) return;
@@ -79,7 +78,7 @@ void CopyFields::CutText(std::string_view line, const sql::CopyOrder& order) {
   }
 }
 
-sql::SqlStatus CopyFields::CutCsv(std::string_view line, const sql::CopyOrder& order) {
+SqlStatus CopyFields::CutCsv(std::string_view line, const CopyOrder& order) {
   for (std::string_view rest = line;;) {
     const std::string_view field = rest;
     const std::size_t begin = bytes_.size();
@@ -100,11 +99,11 @@ sql::SqlStatus CopyFields::CutCsv(std::string_view line, const sql::CopyOrder& o
         bytes_ += c;
       }
     }
-    if (inside) return sql::Refuse("22P04", "unterminated CSV quoted field");
+    if (inside) return Refuse("22P04", "unterminated CSV quoted field");
     End(begin, field.substr(0, field.size() - rest.size()), order, quoted);
     if (rest.empty()) return {};
     rest.remove_prefix(1);
   }
 }
 
-}  // namespace coterie::door::postgres
+}  // namespace coterie::sql

@@ -1,26 +1,27 @@
-#include "door/postgres/copy_lines.h"
+#include "sql/run/copy/copy_lines.h"
 
 #include <fmt/format.h>
 
 #include <utility>
 
-namespace coterie::door::postgres {
+namespace coterie::sql {
 namespace {
 
-std::unexpected<sql::SqlError> BadFormat(std::string message, std::string hint = {}) {
-  sql::SqlError error{.state = "22P04", .message = std::move(message)};
+std::unexpected<SqlError> BadCopyLine(std::string message, std::string hint = {}) {
+  SqlError error{.state = "22P04", .message = std::move(message)};
   error.hint = std::move(hint);
   return std::unexpected(std::move(error));
 }
 
-std::unexpected<sql::SqlError> OtherNewline() {
-  return BadFormat("end-of-copy marker does not match previous newline style");
+std::unexpected<SqlError> OtherNewline() {
+  return BadCopyLine("end-of-copy marker does not match previous newline style");
 }
 
 }  // namespace
 
-CopyLines::CopyLines(const sql::CopyOrder& order)
-    : csv_(order.format == sql::CopyOrder::Format::kCsv),
+CopyLines::CopyLines(const CopyOrder& order, bool is_object)
+    : csv_(order.format == CopyOrder::Format::kCsv),
+      is_object_(is_object),
       quote_(order.quote),
       escape_(order.escape == order.quote ? '\0' : order.escape) {}
 
@@ -31,7 +32,7 @@ std::string_view CopyLines::Take(std::size_t end, std::size_t next) {
   return line;
 }
 
-sql::SqlResult<std::optional<std::string_view>> CopyLines::Next() {
+SqlResult<std::optional<std::string_view>> CopyLines::Next() {
   if (begin_ > 0 && begin_ * 2 >= data_.size()) {
     data_.erase(0, begin_);
     at_ -= begin_;
@@ -55,11 +56,13 @@ sql::SqlResult<std::optional<std::string_view>> CopyLines::Next() {
         return Take(at_, at_ + newline_bytes_);
       case Found::kEnd: {
         over_ = true;
-        const std::string_view line = Take(at_, data_.size());
-        return line.empty() ? std::nullopt : std::optional(line);
+        const std::string_view line = Take(at_, at_ + 2);
+        if (!line.empty()) return line;
       }
     }
   }
+  if (over_ && is_object_ && data_.find_first_not_of("\r\n", begin_) != std::string::npos)
+    return BadCopyLine("data after the end-of-copy marker");
   if (over_) begin_ = at_ = data_.size();
   if (!ended_ || begin_ == data_.size()) return std::nullopt;
   return Take(data_.size(), data_.size());
@@ -71,11 +74,11 @@ void CopyLines::Quote(char c) {
   if (c != escape_) escaped_ = false;
 }
 
-sql::SqlResult<CopyLines::Found> CopyLines::Look() {
+SqlResult<CopyLines::Found> CopyLines::Look() {
   const char c = data_[at_];
   if (csv_) {
     // The end mark of CSV stands at the beginning of a line.
-    if (c == '\\' && at_ == begin_) {
+    if (c == '\\' && at_ == begin_ && !is_object_) {
       auto found = LookAtBackslash();
       if (!found || *found != Found::kNothing) return found;
     }
@@ -92,7 +95,7 @@ sql::SqlResult<CopyLines::Found> CopyLines::Look() {
   return Found::kLine;
 }
 
-sql::SqlResult<CopyLines::Found> CopyLines::LookAtReturn() {
+SqlResult<CopyLines::Found> CopyLines::LookAtReturn() {
   if (newline_ == Newline::kLf) return Stray("carriage return", "\\r");
   if (newline_ != Newline::kCr) {
     if (!Has(1) && !ended_) return Found::kMore;
@@ -108,7 +111,7 @@ sql::SqlResult<CopyLines::Found> CopyLines::LookAtReturn() {
   return Found::kLine;
 }
 
-sql::SqlResult<CopyLines::Found> CopyLines::LookAtBackslash() {
+SqlResult<CopyLines::Found> CopyLines::LookAtBackslash() {
   if (!Has(1)) return ended_ ? Found::kNothing : Found::kMore;
   if (data_[at_ + 1] != '.') {
     if (!csv_) ++at_;  // whatever stands behind a backslash means nothing here
@@ -121,11 +124,11 @@ sql::SqlResult<CopyLines::Found> CopyLines::LookAtBackslash() {
   const char last = Has(last_at) ? data_[at_ + last_at] : '\0';
   if (pair && first != '\r') {
     if (csv_) return Found::kNothing;
-    return first == '\n' ? OtherNewline() : BadFormat("end-of-copy marker corrupt");
+    return first == '\n' ? OtherNewline() : BadCopyLine("end-of-copy marker corrupt");
   }
   if (last != '\r' && last != '\n') {
     if (csv_) return Found::kNothing;
-    return BadFormat("end-of-copy marker corrupt");
+    return BadCopyLine("end-of-copy marker corrupt");
   }
   if (newline_ != Newline::kUnknown && (newline_ == Newline::kCr) != (last == '\r')) {
     return OtherNewline();
@@ -133,14 +136,13 @@ sql::SqlResult<CopyLines::Found> CopyLines::LookAtBackslash() {
   return Found::kEnd;
 }
 
-std::unexpected<sql::SqlError> CopyLines::Stray(std::string_view what,
-                                                std::string_view escape) const {
+std::unexpected<SqlError> CopyLines::Stray(std::string_view what, std::string_view escape) const {
   if (csv_) {
-    return BadFormat(fmt::format("unquoted {} found in data", what),
-                     fmt::format("Use quoted CSV field to represent {}.", what));
+    return BadCopyLine(fmt::format("unquoted {} found in data", what),
+                       fmt::format("Use quoted CSV field to represent {}.", what));
   }
-  return BadFormat(fmt::format("literal {} found in data", what),
-                   fmt::format("Use \"{}\" to represent {}.", escape, what));
+  return BadCopyLine(fmt::format("literal {} found in data", what),
+                     fmt::format("Use \"{}\" to represent {}.", escape, what));
 }
 
-}  // namespace coterie::door::postgres
+}  // namespace coterie::sql

@@ -8,14 +8,14 @@
 
 #include "sql/session.h"
 
-namespace coterie::door::postgres {
+namespace coterie::sql {
 
 /// The fields of one line of a COPY in text or CSV, without what was written to protect them. Kept
 /// for many lines it allocates for few.
 class CopyFields {
  public:
   /// Error: 22P04, a quote does not end.
-  sql::SqlStatus Cut(std::string_view line, const sql::CopyOrder& order);
+  SqlStatus Cut(std::string_view line, const CopyOrder& order);
 
   std::size_t size() const { return fields_.size(); }
   /// nullopt: NULL. Valid until the next Cut.
@@ -31,13 +31,13 @@ class CopyFields {
     std::size_t end;
     bool is_null;
   };
-  void CutText(std::string_view line, const sql::CopyOrder& order);
-  sql::SqlStatus CutCsv(std::string_view line, const sql::CopyOrder& order);
+  void CutText(std::string_view line, const CopyOrder& order);
+  SqlStatus CutCsv(std::string_view line, const CopyOrder& order);
   /// Adds what was appended since `begin`; `raw`: how it was written.
-  void End(std::size_t begin, std::string_view raw, const sql::CopyOrder& order, bool quoted);
+  void End(std::size_t begin, std::string_view raw, const CopyOrder& order, bool quoted);
 
   std::string bytes_;
   std::vector<Field> fields_;
 };
 
-}  // namespace coterie::door::postgres
+}  // namespace coterie::sql
