@@ -35,6 +35,7 @@
 #include "service/feeds/keyspace_feeds.h"
 #include "service/files/file_storage.h"
 #include "service/mesh/control_plane.h"
+#include "service/relay/relays.h"
 #include "service/saga/sagas.h"
 #include "service/streams/stream_keyspaces.h"
 #include "service/tables/batch_log.h"
@@ -59,6 +60,7 @@ struct Server::Parts {
     if (credentials) credentials->OnRefused(nullptr);
     if (node) node->transport().Stop();  // its tasks run handlers of the members below
     if (lanes) lanes->End();             // what is there asks these members, too
+    if (relays) relays->Stop();          // they run commands of the Redis front end
   }
 
   Task<Status> LoadCredentials(runtime::World* world, node::NodeConfig* config);
@@ -101,6 +103,7 @@ struct Server::Parts {
   std::unique_ptr<mesh::ControlPlane> mesh;
 
   std::unique_ptr<node::BackupScheduler> backup_scheduler;
+  std::unique_ptr<node::Relays> relays;
   std::unique_ptr<door::Host> offered;  // what the doors stand on
   Doors doors;
   runtime::Scope scope;
@@ -270,6 +273,15 @@ void Server::Parts::MakeSagasAndViews() {
                                                           .streams = streams.get(),
                                                           .speaks_tls = first.speaks_tls,
                                                           .reactors = first.sagas});
+  relays = std::make_unique<node::Relays>(
+      relay::Host{.world = &node->world(),
+                  .directory = &directory,
+                  .streams = streams.get(),
+                  .queues = streams.get(),
+                  .events = events.get(),
+                  .key_commands = [this] { return door::KeyCommandsOf(offered->doors); },
+                  .cluster_id = node->cluster_id()},
+      kinds->shards(), node->transport());
   views = std::make_unique<sql::ViewWorkers>(
       sql::ViewWorkers::Host{.control = first.views,
                              .views = host,
@@ -287,6 +299,7 @@ void Server::Parts::BeginWork() {
   if (lanes) StartSagasAndViews(*lanes, first);
   sagas->Start();
   views->Start();
+  relays->Start();
   files->Start();
   mesh->Start();
   batch_replayer = std::make_unique<node::BatchReplayer>(node->world(), kinds->shards());
@@ -336,6 +349,7 @@ void Server::Parts::MakeDoors() {
                  .streams = streams.get(),
                  .sagas = sagas.get(),
                  .feeds = feeds.get(),
+                 .relays = relays.get(),
                  .files = files.get(),
                  .mesh = mesh.get(),
                  .outgoing = outgoing.get(),

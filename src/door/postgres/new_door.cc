@@ -11,6 +11,7 @@
 #include "node/route/shard_client.h"
 #include "runtime/lane.h"
 #include "service/files/file_storage.h"
+#include "service/relay/relay_client.h"
 #include "service/streams/stream_keyspaces.h"
 #include "sql/serve/server.h"
 
@@ -40,14 +41,15 @@ PostgresDoorOptions OptionsOf(const Host& host, std::shared_ptr<sql::Server> ser
 }
 
 /// `services` has the directory and the streams of the server's reactor.
-void ConnectServices(const Host& host, runtime::World& /*world*/, std::size_t reactor,
+void ConnectServices(const Host& host, runtime::World& world, std::size_t reactor,
                      sql::ClusterServices services, sql::Server* server) {
   if (host.files != nullptr) {
     services.files = [storage = host.files, reactor]() -> files::Service& {
       return storage->On(reactor);
     };
   }
-  server->SetServices(std::move(services), nullptr);
+  auto relay = node::NewRelayClient(world, host.relays, *services.directory);
+  server->SetServices(std::move(services), std::move(relay));
 }
 
 }  // namespace

@@ -3,14 +3,11 @@
 #include <fmt/format.h>
 
 #include <algorithm>
-#include <array>
-#include <charconv>
 #include <chrono>
 
 #include "clock/wall_interval.h"
 #include "model/streams/batch.h"
 #include "model/streams/declared_queue.h"
-#include "model/streams/in_order.h"
 #include "model/streams/once.h"
 #include "model/streams/priorities.h"
 #include "model/streams/settings.h"
@@ -20,6 +17,7 @@
 namespace coterie::door::queues {
 
 using node::Queues;
+using node::ReadReceipt;
 using runtime::Task;
 
 namespace {
@@ -50,47 +48,6 @@ std::string BatchOf(std::span<const NewMessage> messages, std::int64_t now_ms,
   if (once.empty()) return streams::MakeBatch(records);
   return streams::MakeBatch(records,
                             {.producer = streams::OnceProducerOf(once), .epoch = 0, .sequence = 0});
-}
-
-/// Retention looks for delayed messages only in queues, so the stream must become one first.
-Task<Status> DeclareAsQueue(node::Streams* all, std::string name, Instant deadline) {
-  COT_CO_TRY(co_await all->CatchUp(deadline));
-  const node::StreamInfo* const stream = all->Find(name);
-  if (stream == nullptr || streams::IsDeclaredQueue(stream->settings)) co_return Ok();
-  node::StreamInfo wanted{.name = std::move(name)};
-  wanted.settings["queue.delay.ms"] = "0";
-  const Status changed = co_await all->Change(std::move(wanted), deadline);
-  // Whatever became of the change, no message was sent.
-  if (!changed) co_return Fail(changed.error().code, changed.error().message);
-  co_return Ok();
-}
-
-/// A delayed message holds back the retention of all later ones, so its delay is bounded.
-Status CheckDelays(std::span<const NewMessage> messages, const streams::Limits& limits) {
-  if (!limits.deletes || limits.keep_ms < 0) return Ok();
-  for (const NewMessage& message : messages) {
-    const std::int64_t delay_ms = message.delay / std::chrono::milliseconds(1);
-    if (delay_ms <= 0 || delay_ms < limits.keep_ms) continue;
-    return Fail(ErrorCode::kInvalidArgument,
-                fmt::format("A delay of {} ms is not below the queue's retention of {} ms. Raise "
-                            "its retention.ms (MessageRetentionPeriod), or set that to -1.",
-                            delay_ms, limits.keep_ms));
-  }
-  return Ok();
-}
-
-std::optional<Queues::Settlement> ReadReceipt(std::string_view receipt) {
-  std::array<std::uint64_t, 3> parts{};
-  for (std::uint64_t& part : parts) {
-    const std::size_t end = std::min(receipt.find('-'), receipt.size());
-    const auto [read, error] = std::from_chars(receipt.data(), receipt.data() + end, part);
-    if (error != std::errc() || read != receipt.data() + end) return std::nullopt;
-    receipt.remove_prefix(std::min(end + 1, receipt.size()));
-  }
-  if (!receipt.empty() || parts[0] > UINT32_MAX || parts[1] > INT64_MAX) return std::nullopt;
-  return Queues::Settlement{.partition = static_cast<std::uint32_t>(parts[0]),
-                            .offset = static_cast<std::int64_t>(parts[1]),
-                            .receipt = parts[2]};
 }
 
 std::string TextOf(std::uint32_t partition, std::int64_t offset, std::uint64_t receipt) {
@@ -134,18 +91,14 @@ bool IsReceipt(std::string_view receipt, std::uint32_t partitions) {
   return read && read->partition < partitions;
 }
 
-std::string OwnQueueOf(std::string_view stream) {
-  std::string own = "default";
-  if (streams::IsInOrder(stream)) own += streams::kInOrderSuffix;
-  return own;
-}
-
 Task<Result<std::vector<std::string>>> Messages::Send(std::string queue,
                                                       std::span<const NewMessage> messages,
                                                       Instant deadline, std::string_view once) {
   const node::StreamInfo* const stream = streams_.Find(queue);
   if (stream == nullptr) co_return Fail(ErrorCode::kNoStream, std::move(queue));
-  COT_CO_TRY(CheckDelays(messages, streams::LimitsOf(stream->settings)));
+  const streams::Limits limits = streams::LimitsOf(stream->settings);
+  for (const NewMessage& message : messages)
+    COT_CO_TRY(node::CheckMessageDelay(message.delay / std::chrono::milliseconds(1), limits));
   const auto& key = messages.front().key;
   // One that is sent again has to come to the same partition.
   const std::uint32_t chosen = key             ? streams::HashOfKey(*key)
@@ -157,7 +110,7 @@ Task<Result<std::vector<std::string>>> Messages::Send(std::string queue,
       streams::PartitionFor(messages.front().priority, chosen, stream->partitions, priorities)};
   const auto is_delayed = [](const NewMessage& one) { return one.delay > Duration::zero(); };
   if (std::ranges::any_of(messages, is_delayed) && !streams::IsDeclaredQueue(stream->settings))
-    COT_CO_TRY(co_await DeclareAsQueue(&streams_, partition.stream, deadline));
+    COT_CO_TRY(co_await node::DeclareAsQueue(&streams_, partition.stream, deadline));
   const auto now_ms = static_cast<std::int64_t>(clock::MiddleMs(world_.WallNow()));
   const std::size_t count = messages.size();
   COT_CO_ASSIGN(const auto appended,

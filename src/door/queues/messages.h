@@ -13,15 +13,15 @@
 #include "model/streams/records.h"
 #include "node/kind/queues.h"
 #include "node/kind/streams.h"
+#include "node/route/queue_rules.h"
 #include "runtime/memory_budget.h"
 #include "runtime/world.h"
 
 namespace coterie::door::queues {
 
 /// Each of this door's queues is the stream of its name, and on that this one of its queues: what
-/// Kafka's clients write there is received here, and the other way round. It keeps the order of
-/// keys if the stream's name ends as that of such a queue does (model/streams/in_order.h).
-std::string OwnQueueOf(std::string_view stream);
+/// Kafka's clients write there is received here, and the other way round.
+using node::OwnQueueOf;
 /// Of a queue that is made here: as many logs are written to at once.
 inline constexpr std::uint32_t kPartitions = 4;
 inline constexpr std::uint32_t kReceivedMax = 500;

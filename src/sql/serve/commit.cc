@@ -7,6 +7,7 @@
 #include "sql/catalog/building.h"
 #include "sql/catalog/inheritance.h"
 #include "sql/catalog/layout.h"
+#include "sql/effects/committing.h"
 #include "sql/mutants.h"
 #include "sql/run/constraints/deferred_keys.h"
 #include "sql/serve/cursors.h"
@@ -198,7 +199,10 @@ Task<SqlStatus> SqlSession::Commit() {
   SqlStatus done;
   if (work_ != nullptr) done = co_await RunBeforeCommit();
   CloseCursors();
+  std::shared_ptr<const relay::EffectBuffer> awaited;
   if (const std::unique_ptr<Work> work = std::move(work_)) {
+    if (work->effects() != nullptr && state_.settings.IsOn("coterie.await_delivery"))
+      awaited = work->effects();
     TransactionIds& ids = state_.database.transaction_ids();
     const std::uint64_t id = work->has_written() ? state_.activity.transaction_id : 0;
     if (done && work->has_written()) done = co_await table_locks_.PrepareCommit(work.get());
@@ -216,6 +220,7 @@ Task<SqlStatus> SqlSession::Commit() {
   Close(done.has_value());
   if (schema_locks_.is_releasing()) co_await schema_locks_.AwaitRelease();
   if (!state_.advisory.empty() || ends_id_) co_await LetGoOfLocks();
+  if (done && awaited != nullptr) co_await AwaitEffects(&state_, std::move(awaited));
   if (done && !roles.empty()) {
     done = co_await MakeRoleChanges(&state_, std::move(roles));
     if (!done) done.error().detail = "The transaction is committed, but not its changes of roles.";

@@ -9,6 +9,7 @@
 
 #include "node/kind/two_steps.h"
 #include "sql/catalog/layout.h"
+#include "sql/effects/committing.h"
 #include "sql/run/constraints/deferred_keys.h"
 #include "sql/serve/portal.h"
 #include "sql/serve/sql_session.h"
@@ -130,6 +131,7 @@ Task<SqlResult<std::string>> SqlSession::FinishPrepared(std::string gid, bool co
   if (commits) {
     const auto at = co_await steps.CommitPrepared(database.keyspace(), found.front().key, deadline);
     if (!at) done = std::unexpected(at.error());
+    NotePreparedCommit(database);
   } else {
     done = co_await steps.RollBackPrepared(database.keyspace(), found.front().key, deadline);
   }

@@ -195,7 +195,7 @@ SqlStatus CheckNotRestricted(const SessionState& session, std::string_view actio
 SqlStatus CheckSettingChange(const SessionState& session, std::string_view name,
                              std::string_view value) {
   if (name == kLegacyGrantsSetting) return CheckLegacyGrantsChange(session, value);
-  if (name == "session_replication_role") {
+  if (name == "session_replication_role" || name == "coterie.backlog_limit") {
     if (CurrentActor(session)->owns_all() || value == "origin") return {};
     return Refuse("42501", fmt::format("permission denied to set parameter \"{}\"", name));
   }

@@ -54,6 +54,8 @@ constexpr SettingInfo kSettings[] = {
     {"compute_query_id", "auto", Kind::kFixed},
     {"constraint_exclusion", "partition", Kind::kEnum, false, "partition,on,off"},
     {"coterie.as_of", "", Kind::kText},
+    {"coterie.await_delivery", "off", Kind::kBool},
+    {"coterie.backlog_limit", "1GB", Kind::kText},
     {"coterie.disabled_rules", "", Kind::kText},
     {"coterie.legacy_grants", "auto", Kind::kEnum, false, "auto,on,off"},
     {"coterie.max_staleness", "0", Kind::kMilliseconds},
@@ -492,7 +494,8 @@ SqlStatus Settings::Set(std::string_view name, std::string value, bool local) {
     value = *normal;
     if (auto checked = CheckHonored(*info, value); !checked) return checked;
     const bool guarded = key == "role" || key == "coterie.legacy_grants" ||
-                         key.starts_with("session_") || key.starts_with("pg_stat_statements.");
+                         key == "coterie.backlog_limit" || key.starts_with("session_") ||
+                         key.starts_with("pg_stat_statements.");
     if (guarded && check_change) COT_TRY(check_change(key, value));
     if (key == "coterie.disabled_rules") COT_TRY(ParseRules(value));
     if (key == "client_encoding") {

@@ -79,7 +79,7 @@ void ForgetStoredSettings(RoleId role, access::Users* users) {
 
 bool IsAdministratorsSetting(std::string_view name) {
   return name == "session_replication_role" || name == "coterie.legacy_grants" ||
-         name.starts_with("pg_stat_statements.");
+         name == "coterie.backlog_limit" || name.starts_with("pg_stat_statements.");
 }
 
 }  // namespace coterie::sql

@@ -384,6 +384,7 @@ Task<SqlResult<Work::Savepoint>> Work::Mark() {
   if (is_filling_) COT_CO_TRY(co_await EndFilling());
   // A rollback brings back the catalog of this moment, so the transaction cannot take another.
   if (leased_ != nullptr && !has_catalog()) COT_CO_TRY(co_await ReadLeasedVersion());
+  if (effects_ != nullptr) COT_CO_TRY(WriteEffectChunk());
   COT_CO_ASSIGN(node::OpenTransaction* const transaction, Open());
   marked_storages_.push_back(begun_.size());
   co_return Savepoint{.mark = transaction->Mark(),
@@ -412,6 +413,7 @@ Task<SqlStatus> Work::RollBackTo(Savepoint savepoint) {
   }
   if (!COT_SQL_MUTANT(kKnowsTooMuch)) known_.clear();
   known_bytes_ = 0;
+  if (effects_ != nullptr) DropUnwrittenEffects();
   if (!COT_SQL_MUTANT(kSweepsWhatStays)) ended_.resize(savepoint.ended);
   marked_storages_.resize(savepoint.depth + 1);
   ForgetStoragesFrom(savepoint.begun);
@@ -489,6 +491,7 @@ Task<SqlStatus> Work::Flush() {
   ++rounds_;
   const Status done = co_await large()->Flush(std::move(storages));
   if (!done) co_return std::unexpected(ErrorOf(done.error()));
+  if (effects_ != nullptr) COT_CO_TRY(co_await FlushEffects());
   streams_ = large()->streams();
   co_return SqlStatus();
 }
@@ -496,6 +499,7 @@ Task<SqlStatus> Work::Flush() {
 Task<SqlStatus> Work::Prepare(std::string name, std::string note) {
   node::TwoSteps* const steps = database_.ranges().two_steps();
   if (steps == nullptr) co_return Refuse("0A000", "PREPARE TRANSACTION is not supported here");
+  if (effects_ != nullptr) COT_CO_TRY(WriteCommitRow());
   COT_CO_ASSIGN(node::OpenTransaction* const transaction, Open());
   const Status done = co_await steps->Prepare(transaction, std::move(name), std::move(note),
                                               database_.world().Now() + kRequestTimeout);
@@ -517,6 +521,7 @@ Task<SqlStatus> Work::Commit() {
   COT_CO_TRY(co_await FlushPortions());
   COT_CO_TRY(SettleStorages());
   if (new_version_ != 0) COT_CO_TRY(co_await PrepareSchemaChange());
+  if (effects_ != nullptr) COT_CO_TRY(WriteCommitRow());
   // Without writes, too: a transaction that has lost a row lock must be told.
   if (over_ || (transaction_ != nullptr && (has_written_ || has_locked()))) {
     COT_CO_ASSIGN(node::OpenTransaction* const transaction, Open());
@@ -528,6 +533,7 @@ Task<SqlStatus> Work::Commit() {
     if (lease_commit_ && (done || !committed_))
       lease_commit_->Finish(done ? at() : clock::HybridTime());
     lease_commit_.reset();
+    if (effects_ != nullptr && committed_) WakeRelay();
     if (!done) co_return std::unexpected(ErrorOf(done.error()));
   }
   committed_ = true;

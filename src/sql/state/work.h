@@ -24,6 +24,13 @@
 #include "sql/state/snapshot.h"
 #include "sql/state/work_watcher.h"
 
+namespace coterie::effects {
+class Effect;
+}
+namespace coterie::relay {
+class EffectBuffer;
+}
+
 namespace coterie::sql {
 
 /// 40001.
@@ -237,6 +244,15 @@ class Work : public runtime::ListNode {
   /// The catalog of its read time. Requires: that is fixed, and it has not changed the catalog.
   runtime::Task<SqlResult<CatalogPtr>> ReplaceOutdatedCatalog();
 
+  // work_effects.cc: see service/relay/README.md.
+
+  /// Begins them if there are none. Requires: the database has a relay.
+  runtime::Task<SqlStatus> OpenEffects();
+  /// The relay delivers it if the transaction commits. Requires: OpenEffects has succeeded.
+  runtime::Task<SqlStatus> AddEffect(effects::Effect effect);
+  /// Null: there are none.
+  const std::shared_ptr<relay::EffectBuffer>& effects() const { return effects_; }
+
   // work_large.cc: for large UPDATEs and DELETEs.
 
   /// Whether it may go on at a weaker level: it stands alone, and has only read.
@@ -449,6 +465,14 @@ class Work : public runtime::ListNode {
   /// Before the commit: which storages stay noted.
   SqlStatus SettleStorages();
 
+  // work_effects.cc: all require `effects_`.
+  SqlResult<clock::HybridTime> ClockNow();
+  SqlStatus WriteEffectChunk();
+  SqlStatus WriteCommitRow();
+  void DropUnwrittenEffects();
+  runtime::Task<SqlStatus> FlushEffects();
+  void WakeRelay();
+
   // work_locks.cc
   void WatchRead(std::string begin, std::string end, const Snapshot* snapshot,
                  clock::HybridTime read_at);
@@ -518,6 +542,7 @@ class Work : public runtime::ListNode {
   std::size_t known_bytes_ = 0;
   std::size_t untraced_rows_ = 0;
   std::shared_ptr<txn::TrackedRows> tracked_;
+  std::shared_ptr<relay::EffectBuffer> effects_;
   std::map<Oid, CatalogPtr> written_;
   std::vector<Oid> written_order_;
   std::set<Oid> written_twice_;

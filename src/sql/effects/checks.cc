@@ -1,0 +1,152 @@
+#include "sql/effects/checks.h"
+
+#include <fmt/format.h>
+#include <xxhash.h>
+
+#include <algorithm>
+#include <utility>
+#include <vector>
+
+#include "base/feature.h"
+#include "service/relay/layout.h"
+#include "service/relay/relay_client.h"
+#include "sql/run/lock_keys.h"
+#include "sql/state/rights.h"
+#include "sql/state/session_state.h"
+#include "sql/state/work.h"
+
+namespace coterie::sql {
+
+using runtime::Task;
+
+namespace {
+
+constexpr Duration kEffectRequestTimeout = 10s;
+constexpr Duration kBacklogRefreshTimeout = 1s;
+/// A replica may briefly report less than a client has already read.
+constexpr int kOffsetLookups = 4;
+constexpr Duration kOffsetLookupPause = 100ms;
+
+Task<SqlStatus> CheckRelayBacklog(Execution* x, std::size_t more) {
+  const std::string& limit_text = x->session.settings.Get("coterie.backlog_limit");
+  const auto limit = static_cast<std::uint64_t>(Kilobytes(limit_text).value_or(0)) * 1024;
+  const std::uint64_t own = x->work.effects()->total_bytes() + more;
+  node::RelayClient& relay = *ServicesOfEffects(*x).relay;
+  const std::string& keyspace = x->session.database.keyspace();
+  if (relay.BacklogOf(keyspace) + own <= limit) co_return SqlStatus();
+  co_await relay.RefreshBacklog(keyspace, x->world.Now() + kBacklogRefreshTimeout);
+  const std::uint64_t backlog = relay.BacklogOf(x->session.database.keyspace());
+  if (backlog + own <= limit) co_return SqlStatus();
+  co_return std::unexpected(SqlError{
+      .state = "53400",
+      .message = "the backlog of records and events would exceed coterie.backlog_limit",
+      .detail = fmt::format("{} bytes wait for their destinations, and this transaction has {}. "
+                            "The limit is {} bytes.",
+                            backlog, own, limit),
+      .hint = "\"coterie jobs\" shows which destination is failing."});
+}
+
+}  // namespace
+
+SqlStatus CheckHasRelay(const SessionState& session, std::string_view function) {
+  const Database::Host& host = session.database.host;
+  if (host.services == nullptr || host.services->relay == nullptr)
+    return Refuse("0A000", fmt::format("coterie.{}() is not available on this node", function));
+  if (host.has_feature(Feature::kSqlEffects)) return {};
+  return std::unexpected(SqlError{
+      .state = "0A000",
+      .message = fmt::format("coterie.{}() needs format version 12", function),
+      .hint = "Upgrade all nodes, and run \"coterie upgrade finalize\" if the version is held."});
+}
+
+Task<SqlStatus> BeginEffects(Execution* x, std::string_view function, const Row* arguments,
+                             std::span<const std::string_view> required) {
+  COT_CO_TRY(CheckHasRelay(x->session, function));
+  if (x->session.settings.IsOn("transaction_read_only")) {
+    co_return Refuse(
+        "25006", fmt::format("cannot execute coterie.{}() in a read-only transaction", function));
+  }
+  COT_CO_TRY(CheckMayChange(x->session));
+  for (std::size_t i = 0; i < required.size(); ++i) {
+    if (!(*arguments)[i].is_null()) continue;
+    co_return Refuse("22004", fmt::format("argument \"{}\" of coterie.{}() must not be null",
+                                          required[i], function));
+  }
+  co_return co_await x->work.OpenEffects();
+}
+
+Task<SqlStatus> AddBoundedEffect(Execution* x, effects::Effect effect) {
+  const std::size_t bytes = effect.ByteSizeLong();
+  if (bytes > relay::kEffectBytesMax) {
+    co_return Refuse(
+        "54000", fmt::format("a record or event of {} bytes exceeds the limit of {} bytes", bytes,
+                             relay::kEffectBytesMax));
+  }
+  COT_CO_TRY(co_await CheckRelayBacklog(x, bytes));
+  co_return co_await x->work.AddEffect(std::move(effect));
+}
+
+SqlResult<std::uint32_t> CheckPartitionOf(const node::StreamInfo& topic, std::int64_t partition) {
+  if (partition >= 0 && std::cmp_less(partition, topic.partitions))
+    return static_cast<std::uint32_t>(partition);
+  return std::unexpected(
+      SqlError{.state = "22023",
+               .message = fmt::format("topic \"{}\" has no partition {}", topic.name, partition),
+               .detail = fmt::format("Its partitions are 0 to {}.", topic.partitions - 1)});
+}
+
+Task<SqlResult<TopicPage>> ReadPageInStatement(Execution* x, node::StreamPartition partition,
+                                               std::int64_t from, std::size_t bytes) {
+  COT_CO_TRY(x->session.CheckRunning());
+  Result<TopicPage> page = co_await ReadTopicPage(ServicesOfEffects(*x).queues, partition, from,
+                                                  bytes, EffectDeadline(*x));
+  if (page) co_return std::move(*page);
+  // A read has no effect, so its failure must not pass for an unknown commit.
+  page.error().outcome = Outcome::kNotApplied;
+  co_return std::unexpected(
+      SqlError{.state = page.error().code == ErrorCode::kNoStream ? "42704" : "58000",
+               .message = fmt::format("could not read partition {} of topic \"{}\"",
+                                      partition.number, partition.stream),
+               .detail = Describe(page.error())});
+}
+
+Task<SqlResult<TopicPage>> ReadExistingOffset(Execution* x, node::StreamPartition partition,
+                                              std::int64_t offset) {
+  for (int lookup = 1; offset >= 0; ++lookup) {
+    COT_CO_ASSIGN(TopicPage page, co_await ReadPageInStatement(x, partition, offset, 1));
+    if (offset < page.extent.end) co_return page;
+    if (lookup == kOffsetLookups) break;
+    co_await runtime::Sleep(x->world.executor(), kOffsetLookupPause);
+  }
+  co_return Refuse("22023", fmt::format("partition {} of topic \"{}\" has no offset {}",
+                                        partition.number, partition.stream, offset));
+}
+
+std::uint64_t HashOfTopicRecord(const TopicRecord& record) {
+  auto hash = static_cast<std::uint64_t>(record.time_ms);
+  for (const auto* const part : {&record.key, &record.value}) {
+    if (*part) hash = XXH3_64bits_withSeed((*part)->data(), (*part)->size(), hash);
+  }
+  return hash | 1U;
+}
+
+Task<SqlResult<std::optional<std::string>>> LockRelayRow(Execution* x, std::string key,
+                                                         txn::IfLocked if_locked) {
+  std::vector<std::string> keys(1, std::move(key));
+  COT_CO_ASSIGN(Work::Held held,
+                co_await LockKeys(x, std::move(keys), txn::LockMode::kExclusive, if_locked));
+  if (held.empty()) co_return std::optional<std::string>();
+  co_return std::optional(std::move(held.begin()->second).value_or(""));
+}
+
+SqlStatus ParseRelayRow(const std::string& value, google::protobuf::MessageLite& out) {
+  if (out.ParseFromString(value)) return {};
+  return Refuse("XX001", "a record of the database's relay cannot be read");
+}
+
+Instant EffectDeadline(const Execution& x) {
+  return std::min(x.session.deadline.value_or(Instant::max()),
+                  x.world.Now() + kEffectRequestTimeout);
+}
+
+}  // namespace coterie::sql
