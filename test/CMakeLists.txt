@@ -204,6 +204,7 @@ coterie_cluster_test(logins_long security/logins_long.py PACKAGES oidc_provider 
 coterie_cluster_test(demo_faults_long verify/demo_faults_long.py TIMEOUT 3600)
 coterie_cluster_test(verify_locks_long verify/e2e_verify_locks.py ARGS a_demo ENVIRONMENT FAULTS=all)
 coterie_cluster_test(verify_logs_long verify/e2e_verify_logs.py ARGS logins faults ENVIRONMENT FAULT_SECONDS=120)
+coterie_cluster_test(verify_pipeline_long verify/e2e_verify_pipeline.py ARGS under_faults ENVIRONMENT FAULT_SECONDS=1200 TIMEOUT 3600)
 coterie_cluster_test(verify_plans_long verify/e2e_verify_plans.py ENVIRONMENT LONG=1 TIMEOUT 3600)
 coterie_cluster_test(verify_queues_long verify/e2e_verify_queues.py ARGS a_demo ENVIRONMENT FAULTS=all)
 coterie_cluster_test(verify_redis_long verify/e2e_verify_redis.py ARGS planted every_replication ENVIRONMENT RUNS=5 FAULTS=all TIMEOUT 3600)

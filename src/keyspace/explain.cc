@@ -37,6 +37,11 @@ Section ObservedInRanges() {
            {"several keys",
             "serializable transactions across all shards; transactions that share no key may be "
             "ordered differently from real time, by up to the clock skew, unless `strict` is set"},
+           {"SQL messaging",
+            "from format version 12, the records and events that an SQL transaction publishes are "
+            "stored exactly once if it commits, and otherwise never; they appear after its rows, "
+            "and in commit order within a partition; at most one committed transaction consumes a "
+            "record for a group"},
            {"the past",
             "any time in the last ten minutes, or in the configured period (`coterie set history "
             "24h --keyspace NAME`); any replica serves reads older than a few seconds"},

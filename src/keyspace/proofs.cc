@@ -77,6 +77,7 @@ constexpr std::string_view kPromisesFile = "src/service/txn/promises_sim_test.cc
 constexpr Line kOfRanges[] = {
     {"reads", {"RangesSim.ANewLeaderKnowsAllThatWasWritten", kPromisesFile}},
     {"several keys", kTransactions},
+    {"SQL messaging", {"VerifySim.APipelineIsExactlyOnce", "src/sim/verify_scenario_test.cc"}},
     {"the past", {"PastSim.IsToldByAnyReplica", kPromisesFile}},
     {"concurrent writes", kTransactions},
     {"shards", {"grows_and_shrinks", "test/e2e_shards.py"}},

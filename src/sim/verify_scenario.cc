@@ -88,9 +88,16 @@ class SimulatedVerifyRun {
     target_.clocks_may_jump = true;
     target_.undisturbed = IsUndisturbedSeed(seed);
     COT_ASSERT(target_.keyspace);
-    cluster_ = EtcdClusterFactory({*target_.keyspace}, 0, /*varied=*/true)(simulation_, plan_);
+    std::vector keyspaces{*target_.keyspace};
+    // The topics' keyspace comes first, because SetUp waits only for the last.
+    if (type.uses_topics) {
+      const verify::WorkloadType& log = *verify::FindWorkloads({"kafka-log"}).value().front();
+      keyspaces.insert(keyspaces.begin(), SimulatedKeyspaceOf(log).value());
+    }
+    cluster_ = EtcdClusterFactory(keyspaces, 0, /*varied=*/true)(simulation_, plan_);
     target_.endpoints = ListenersOf(type.door);
     target_.admin = ListenersOf("admin");
+    target_.kafka = ListenersOf("kafka");
     client_ = simulation_.AddNode("client", "10.9.1.1");
     nemesis_ = std::make_unique<Nemesis>(simulation_, *cluster_, plan_, std::vector{client_});
   }
@@ -170,6 +177,7 @@ class SimulatedVerifyRun {
     std::set<std::string_view> served;
     std::string_view error;
     for (const check::Call& call : trace) {
+      if (verify::IsInputOfPipeline(call)) continue;
       if (call.writes && call.ok() && call.invoke_ns > healed_ns) served.insert(call.endpoint);
       if (!call.error.empty()) error = call.error;
     }

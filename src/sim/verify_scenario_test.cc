@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 #include <gtest/gtest.h>
 
+#include "service/relay/mutants.h"
 #include "sql/mutants.h"
 #include "txn/mutants.h"
 
@@ -15,7 +16,7 @@ const verify::WorkloadType& SimulatedWorkload(const std::string& name) {
 
 TEST(VerifySim, EveryWorkloadIsValidUnderFaults) {
   const verify::WorkloadTypes types = FindSimulatedWorkloads({}).value();
-  ASSERT_GE(types.size(), 19U);
+  ASSERT_GE(types.size(), 20U);
   std::uint64_t seed = 0;
   std::uint64_t faults = 0;
   for (const verify::WorkloadType* const type : types) {
@@ -28,13 +29,18 @@ TEST(VerifySim, EveryWorkloadIsValidUnderFaults) {
 
 TEST(VerifySim, TheSeedDeterminesTheRun) {
   for (const char* const name :
-       {"sql-migration", "kafka-transactions", "cql-batch", "s3-register"}) {
+       {"sql-migration", "kafka-transactions", "pipeline", "cql-batch", "s3-register"}) {
     const VerifyResult first = RunVerifyWorkload(3, SimulatedWorkload(name));
     const VerifyResult second = RunVerifyWorkload(3, SimulatedWorkload(name));
     EXPECT_FALSE(first.trace.empty()) << name;
     EXPECT_TRUE(first.trace == second.trace) << name;
     EXPECT_EQ(first.events, second.events) << name;
   }
+}
+
+TEST(VerifySim, APipelineIsExactlyOnce) {
+  for (std::uint64_t seed = 1; seed <= 5; ++seed)
+    EXPECT_EQ(RunVerifyWorkload(seed, SimulatedWorkload("pipeline")).problem(), "") << seed;
 }
 
 // A leader moves to another reactor while its node has no memory left for applied log entries.
@@ -77,6 +83,18 @@ TEST(VerifySimMutants, LosesMovedRows) {
 
 TEST(VerifySimMutants, ParentIsNotLocked) {
   ExpectWorkloadKills("sql-foreign-keys", sql::active_mutant, sql::Mutant::kOrphans);
+}
+
+TEST(VerifySimMutants, RelayRebuildsBatch) {
+  ExpectWorkloadKills("pipeline", relay::active_mutant, relay::Mutant::kRebuildsBatch);
+}
+
+TEST(VerifySimMutants, RelayOrdersByCall) {
+  ExpectWorkloadKills("pipeline", relay::active_mutant, relay::Mutant::kOrdersByCall);
+}
+
+TEST(VerifySimMutants, RelayKeepsQueues) {
+  ExpectWorkloadKills("pipeline", relay::active_mutant, relay::Mutant::kKeepsQueues);
 }
 
 }  // namespace

@@ -37,6 +37,7 @@ coterie_library(coterie_verify
     protocols/sql_foreign_keys.cc
     protocols/sql_lists.cc
     protocols/sql_migrations.cc
+    protocols/sql_pipeline.cc
     protocols/sqs.cc
     report.cc
     report_anomaly.cc
@@ -54,6 +55,7 @@ coterie_library(coterie_verify
     workloads/levels.cc
     workloads/locks.cc
     workloads/log.cc
+    workloads/pipeline.cc
     workloads/queue.cc
     workloads/registers.cc
     workloads/sets.cc

@@ -6,6 +6,7 @@
 #include <string_view>
 #include "check/list_append.h"
 #include "check/log.h"
+#include "check/pipeline.h"
 #include "verify/workloads/leases.h"
 #include "verify/workloads/locks.h"
 #include "verify/workloads/queue.h"
@@ -28,6 +29,7 @@ const std::map<std::string_view, ModelChecker>& ModelCheckers() {
       {"list-append", check::CheckListAppend},
       {"lock", CheckLockTrace},
       {"log", check::CheckLogs},
+      {"pipeline", check::CheckPipeline},
       {"queue", CheckQueueTrace},
       {"register", CheckRegisterTrace},
       {"set", CheckSetTrace},
@@ -42,7 +44,7 @@ struct CallCounts {
     for (const check::Call& call : trace) {
       const bool in_progress =
           call.outcome == check::Call::Outcome::kUnknown && call.return_ns == check::kNever;
-      if (call.final || (only_ended && in_progress)) continue;
+      if (call.final || IsInputOfPipeline(call) || (only_ended && in_progress)) continue;
       ++calls;
       succeeded += call.ok() ? 1 : 0;
       // Losing a conflict is no failure of the server.
@@ -66,6 +68,10 @@ struct CallCounts {
 };
 
 }  // namespace
+
+bool IsInputOfPipeline(const check::Call& call) {
+  return !call.actions.empty() && call.actions.front().f == check::kPipelineProduce;
+}
 
 std::string LackOfProgress(const check::Trace& trace) {
   const CallCounts counts(trace);

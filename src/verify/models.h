@@ -13,6 +13,9 @@ namespace coterie::verify {
 inline constexpr std::size_t kSuccessfulWritesMin = 10;
 inline constexpr std::size_t kCallsPerSuccessMax = 10;
 
+/// Such a call is no progress, because it succeeds without the database that is tested.
+bool IsInputOfPipeline(const check::Call& call);
+
 /// Why too few calls succeeded. Empty if enough did.
 std::string LackOfProgress(const check::Trace& trace);
 /// Whether the trace has too few writes only because it is short: its calls do succeed.

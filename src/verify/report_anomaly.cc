@@ -97,6 +97,14 @@ constexpr ActionWording kActionWordings[] = {
     {"log", "send", "send {value} to log {key}| if it ends at {first}", " at offset {position}"},
     {"log", "abort", "abort"},
     {"log", "", "{f} log {key}| from offset {position}", " to {value}| saw {list}"},
+    {"pipeline", "produce", "produce {value} to {key}", " at offset {position}"},
+    {"pipeline", "consume", "consume from {key}", " saw {list}"},
+    {"pipeline", "claim", "mark offset {value} of {key} as consumed", " {applied}"},
+    {"pipeline", "publish", "publish {value} to {key}"},
+    {"pipeline", "look-up", "look up rows", " saw {found}"},
+    {"pipeline", "poll", "poll {key} from offset {position}", " to {value}| saw {list}"},
+    {"pipeline", "read", "read {key} from offset {position}", " to {value}| saw {list}"},
+    {"pipeline", "", "{f}| {key}", " got {position}"},
     {"queue", "send", "send {value}| to group {key}| with ID {position}"},
     {"queue", "receive", "receive", " saw {list}"},
     {"queue", "lock", "lock for {value} ms"},
@@ -133,6 +141,7 @@ std::optional<std::string> ActionField(std::string_view name, const check::Call&
   if (name == "applied") return action.position == 1 ? "was applied" : "was not applied";
   if (name == "held") return listed ? "held" : "gone";
   if (name == "seen" && action.value && !listed) return fmt::to_string(*action.value);
+  if (name == "found") return ShownList(call, {.values = action.values}, {});
   if (name == "seen" || name == "list") return ShownList(call, action, focus);
   return std::nullopt;
 }
@@ -240,7 +249,8 @@ AnomalyView ViewAnomaly(const WorkloadReport& workload, const check::Anomaly& an
   for (const std::size_t index : calls) {
     for (const check::Action& action :
          workload.trace[index].actions | std::views::take(kShownActionsMax)) {
-      if (action.f == "send" || action.f == "append" || action.f == "add" || action.f == "put")
+      if (action.f == "send" || action.f == "append" || action.f == "add" || action.f == "put" ||
+          action.f == "publish")
         focus.emplace_back(&workload.trace[index], &action);
     }
   }

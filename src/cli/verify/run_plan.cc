@@ -6,6 +6,7 @@
 #include <set>
 #include <utility>
 #include "base/coding.h"
+#include "base/feature.h"
 #include "base/text.h"
 #include "client/keyspace_view.h"
 #include "keyspace/explain.h"
@@ -240,12 +241,28 @@ class ClusterPlanner {
       if (!selected)
         return Fail(ErrorCode::kInvalidArgument,
                     fmt::format("The workload {} does not suit {}.", type->name, where));
+      if (type->uses_topics) COT_TRY(CheckTopicsInSql(*type));
       if (!HasListener(*type))
         return Fail(ErrorCode::kConnectFailed,
                     fmt::format("No node has the {} listener.", type->door));
     }
     if (any) return Ok();
     return Fail(ErrorCode::kInvalidArgument, fmt::format("No workload suits {}.", where));
+  }
+
+  Status CheckTopicsInSql(const verify::WorkloadType& type) const {
+    const auto has_feature = [](const NodeView& node) {
+      const auto version = static_cast<std::uint32_t>(node.report->raw["active_version"].Int());
+      return HasFeature(version, Feature::kSqlEffects);
+    };
+    if (std::ranges::none_of(members_, has_feature))
+      return Fail(
+          ErrorCode::kUnimplemented,
+          fmt::format("The workload {} needs format version 12; see `coterie upgrade status`.",
+                      type.name));
+    const auto listens = [](const NodeView& node) { return !ListenerOf(node, "kafka").empty(); };
+    if (std::ranges::any_of(members_, listens)) return Ok();
+    return Fail(ErrorCode::kConnectFailed, "No node has the kafka listener.");
   }
 
   static std::string ListenerOf(const NodeView& node, std::string_view door) {
@@ -353,6 +370,10 @@ class ClusterPlanner {
     }
     for (const NodeView& node : members_) {
       target.admin.push_back(node.admin);
+      if (const std::string kafka = ListenerOf(node, "kafka");
+          type->uses_topics && !kafka.empty()) {
+        COT_ASSIGN(target.kafka.emplace_back(), ResolveEndpoint(kafka));
+      }
       const std::string listener = ListenerOf(node, type->door);
       if (listener.empty() || left_out.contains(node.name)) continue;
       COT_ASSIGN(target.endpoints.emplace_back(), ResolveEndpoint(listener));
@@ -408,7 +429,9 @@ void ClaimService(PlannedWorkload& planned) {
 }  // namespace
 
 Status PlanRun(const VerifyOptions& options, SignalWatch& signals, RunPlan& plan) {
-  COT_ASSIGN(const verify::WorkloadTypes types, verify::FindWorkloads(options.workloads));
+  COT_ASSIGN(verify::WorkloadTypes types, verify::FindWorkloads(options.workloads));
+  if (options.workloads.empty())
+    std::erase_if(types, [](const verify::WorkloadType* type) { return type->uses_topics; });
   COT_TRY(options.target == "coterie" ? ClusterPlanner(options, signals, plan).Plan(types)
                                       : PlanOtherServer(options, types, plan));
   COT_TRY(ShareRate(options, plan));

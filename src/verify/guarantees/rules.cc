@@ -87,6 +87,7 @@ constexpr GuaranteeRule kGuaranteeRules[] = {
     Tested(kConsistencyRows, "several keys", "list-append"),
     OnlyIf(keyspace::HoldsTables, Tested(kConsistencyRows, "concurrent writes", "cql-timestamps")),
     Tested(kConsistencyRows, "concurrent writes", "register set counter list-append"),
+    Tested(kConsistencyRows, "SQL messaging", "pipeline"),
     Untested(kConsistencyRows, "the past", "No workload reads at an earlier time."),
     Untested(kConsistencyRows, "shards", "The scratch keyspace stays too small to split."),
     Untested(kConsistencyRows, "clients", "Each workload uses one protocol."),

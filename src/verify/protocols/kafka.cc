@@ -28,7 +28,8 @@ class KafkaDriver final : public Driver {
  public:
   enum class Mode : std::uint8_t { kIdempotent, kTransactional, kOffsets };
 
-  KafkaDriver(const Target& target, Mode mode) : target_(target), mode_(mode) {}
+  KafkaDriver(const Target& target, Mode mode, std::set<std::string> groups = {})
+      : target_(target), mode_(mode), groups_(std::move(groups)) {}
 
   Task<Status> SetUp() override {
     if (!created_) COT_CO_TRY(co_await CreateTopic());
@@ -215,6 +216,10 @@ Workload KafkaOffsetWorkload(const Target& target) {
 }
 
 }  // namespace
+
+std::unique_ptr<Driver> NewKafkaLogDriver(const Target& target, std::set<std::string> groups) {
+  return std::make_unique<KafkaDriver>(target, KafkaDriver::Mode::kIdempotent, std::move(groups));
+}
 
 std::vector<WorkloadType> KafkaWorkloads() {
   return {

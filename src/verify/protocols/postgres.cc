@@ -2,6 +2,7 @@
 
 #include "verify/protocols/sql_foreign_keys.h"
 #include "verify/protocols/sql_lists.h"
+#include "verify/protocols/sql_pipeline.h"
 
 namespace coterie::verify {
 namespace {
@@ -54,6 +55,14 @@ std::vector<WorkloadType> PostgresWorkloads() {
                       "Migrations replace tables, columns and indexes beside writers. It detects "
                       "lost writes, stale reads and false errors.",
                       SqlMigrationWorkload),
+      {.name = "pipeline",
+       .summary = "SQL transactions consume records, write rows and publish records. It detects "
+                  "lost, duplicated, reordered and aborted records, and those that precede their "
+                  "rows. It runs only if it is named.",
+       .door = "postgres",
+       .applies = IsSqlDatabase,
+       .create = SqlPipelineWorkload,
+       .uses_topics = true},
   };
 }
 

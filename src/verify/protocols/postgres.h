@@ -7,7 +7,7 @@
 
 namespace coterie::verify {
 
-/// Transactions at each isolation level, snapshots, foreign keys and migrations.
+/// Transactions at each isolation level, snapshots, foreign keys, migrations, and a pipeline.
 std::vector<WorkloadType> PostgresWorkloads();
 
 /// The keys at which to split a new database, so that its first three tables are in different

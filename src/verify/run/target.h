@@ -38,6 +38,7 @@ struct Target {
   bool quorum_reads = false;
   std::string region = "us-east-1";       ///< for the signatures of S3 and SQS
   std::vector<runtime::Address> admin{};  ///< the nodes' admin listeners; empty for another server
+  std::vector<runtime::Address> kafka{};  ///< their Kafka listeners, if the type uses topics
   /// No node, link or leader can fail during the run. Only a simulation can know that.
   bool undisturbed = false;
 };
@@ -62,6 +63,9 @@ struct WorkloadType {
   Workload (*create)(const Target& target) = nullptr;
   /// Its guarantees hold within a data center, so it gets the endpoints of only one.
   bool one_data_center = false;
+  /// Its transactions use topics, which it creates in the keyspace `streams`. Since that is not the
+  /// subject, it runs against a cluster only if it is named.
+  bool uses_topics = false;
 };
 
 }  // namespace coterie::verify
