@@ -9,5 +9,3 @@ steps:
     pivot: true  # A paid order is never canceled; the later steps are retried instead.
   - id: receipt
     task: {queue: shop, payload: {order: "${input.order}"}}
-  - id: announce
-    append: {stream: shop-paid, key: "${saga.id}", value: {order: "${input.order}"}}

@@ -98,7 +98,8 @@ class Scenario:
             self.finish("n1", interrupted)
             self.place("n2", during, {"mug": 1})
             self.finish("n2", during)
-            print(f"  n1 has {len(retry(n1.receipts))} receipts, and the topic has orders {retry(n1.announced_orders)}")
+            announced = retry(n1.announced_orders, until=lambda orders: during in orders)
+            print(f"  n1 has {len(retry(n1.receipts))} receipts, and the topic has orders {announced}")
 
         print("\nThe network is healed")
         self.place("n3", retried, {"tea": 3})
@@ -115,12 +116,14 @@ class Scenario:
         orders = retry(shop.orders)
         paid = [order for order in orders if order.state == "paid"]
         sold: Counter[str] = sum((Counter(order.items) for order in paid), Counter())
+        # A record appears shortly after its commit.
+        announced = retry(shop.announced_orders, until=lambda orders: len(orders) >= len(paid))
         checks: dict[str, tuple[object, object]] = {
             "every accepted order is stored": (self.acknowledged, {one.id: one.items for one in orders if one.id in self.acknowledged}),
             "every order is paid or canceled": ([], [order for order in orders if order.state not in ("paid", "canceled")]),
             "the stock matches the paid orders": (dict(sold), retry(shop.sold)),
             "each paid order has one receipt": (sorted(order.receipt() for order in paid), sorted(retry(shop.receipts))),
-            "each paid order is in the topic once": ([order.id for order in paid], sorted(retry(shop.announced_orders))),
+            "each paid order is in the topic once": ([order.id for order in paid], sorted(announced)),
         }
         print(f"\nChecking {len(orders)} orders through {node}")
         for name, (expected, found) in checks.items():

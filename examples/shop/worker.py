@@ -2,11 +2,12 @@
 
 A task is delivered again if its worker fails before settling it. Each step therefore locks the order and checks its state first."""
 
+import json
 from typing import Any
 
 import psycopg  # type: ignore[import-not-found]
 
-from shop import Order, Shop
+from shop import TOPIC, Order, Shop
 
 # The example has no payment provider. It declines every total above this amount.
 CARD_LIMIT = 500
@@ -60,7 +61,10 @@ def pay(shop: Shop, order_id: int) -> None:
         order = lock_order(sql, order_id)
         if order.total > CARD_LIMIT or order.state == "canceled":
             raise Refused("payment declined")
-        set_state(sql, order, "paid")
+        if order.state != "paid":
+            set_state(sql, order, "paid")
+            # The record commits with the row, so the topic has each paid order once and no other.
+            sql.execute("SELECT coterie.publish(%s, key => %s, value => %s)", (TOPIC, order.id, json.dumps({"order": order.id})))
 
 
 def write_receipt(shop: Shop, order_id: int) -> None:
