@@ -7,6 +7,7 @@
 #include <tuple>
 #include <utility>
 
+#include "backup/effects.h"
 #include "backup/generations.h"
 #include "backup/grace_holds.h"
 #include "backup/redis_packs.h"
@@ -16,7 +17,6 @@
 #include "base/feature.h"
 #include "client/keyspace_view.h"
 #include "clock/wall_interval.h"
-#include "keyspace/traits.h"
 #include "model/events/layout.h"
 #include "runtime/real/real_world.h"
 
@@ -86,19 +86,6 @@ BackedUpKeyspace* ManifestEntryOf(BackupManifest& manifest, const Json& declared
 
 }  // namespace
 
-bool CanBeArchived(const Json& declared) {
-  const std::string& replication = declared["replication"].Text();
-  const ArchiveModel model = ArchiveModelOf(declared);
-  // After a failover, a primary may give the same offsets to other records.
-  if (model == ArchiveModel::kStreams || model == ArchiveModel::kEvents)
-    return replication == "raft";
-  if (model != ArchiveModel::kKeys || declared["partition"].Text() == "range") return true;
-  // The shards of the Redis model have no common order.
-  if (HasRedisModel(declared)) return declared["shards"].items().size() == 1;
-  const keyspace::Traits* const traits = keyspace::FindTraits(replication);
-  return traits != nullptr && traits->model == keyspace::Model::kKv;
-}
-
 struct BackupArchive::Followed {
   Followed(BackupCopy how, Json of, bool is_required)
       : declared(std::move(of)),
@@ -123,6 +110,7 @@ struct BackupArchive::Followed {
   std::optional<PartWriter> file;  // of what is not durable yet
   std::uint64_t file_bytes = 0;
   bool redis_packs = false;
+  EffectsWatch effects;
   std::uint64_t kept_ms = 0;             // `archived` at the last Keep; 0: there was none
   std::uint64_t begun_at = kAllHistory;  // what it needs until then
 
@@ -192,7 +180,7 @@ void BackupArchive::BeforeCopy(const Json& declared) {
   }
   if (ArchiveModelOf(declared) != ArchiveModel::kTables) return;
   Followed& one = Start(declared, /*required=*/false);
-  one.archived.at_ms = clock::MiddleMs(copy_.session.world().WallNow());
+  one.archived.at_ms = NowMs();
   const Status begun = FollowOne(one);
   if (begun || begun.error().code != ErrorCode::kFeedBehind) return;
   // A replica has been down for long, or all have just started. The copy gets the earlier writes,
@@ -266,6 +254,25 @@ BackupArchive::Progress BackupArchive::progress() const {
       progress.error = fmt::format("Keyspace '{}': {}", one->name, Describe(*one->error));
   }
   return progress;
+}
+
+std::uint64_t BackupArchive::EffectsArchivedUntil() const {
+  std::uint64_t until_ms = UINT64_MAX;
+  for (const auto& one : followed_) {
+    const BackedUpKeyspace* const entry = ManifestEntryOf(backup_.manifest, one->declared);
+    if (entry != nullptr && !one->ended && TakesPartInEffects(entry->declared))
+      until_ms = std::min(until_ms, one->archived.at_ms);
+  }
+  return until_ms;
+}
+
+std::uint64_t BackupArchive::NowMs() const {
+  return clock::MiddleMs(copy_.session.world().WallNow());
+}
+
+Status BackupArchive::FollowNow() {
+  for (const auto& one : followed_) one->paused_until = {};
+  return Follow();
 }
 
 Status BackupArchive::Follow() {
@@ -349,8 +356,7 @@ Status BackupArchive::ReadWindow(Followed& one) {
   const bool has_state = one.model != ArchiveModel::kKeys && one.model != ArchiveModel::kFiles;
   const BackupMoment before = one.archived;
   const Instant began = MonotonicNow();
-  runtime::RealWorld& world = copy_.session.world();
-  const std::uint64_t began_ms = clock::MiddleMs(world.WallNow());
+  const std::uint64_t began_ms = NowMs();
   const ChangesReader::From from{
       .since = one.model == ArchiveModel::kEvents ? static_cast<std::uint64_t>(before.revision)
                                                   : before.since(),
@@ -363,6 +369,9 @@ Status BackupArchive::ReadWindow(Followed& one) {
   };
   const auto take = [&](const storage::BackupRecord& record) { return Take(one, record); };
   COT_ASSIGN(BackupMoment now, one.reader.Read(from, restart, take));
+  one.effects.CompareClocks(began_ms, now.at_ms, NowMs());
+  if (BackedUpKeyspace* const entry = ManifestEntryOf(backup_.manifest, one.declared))
+    one.effects.Store(entry->declared);
   ArchivedMoment moment{before.at_ms, now};
   if (has_state) {
     const auto write = [&](const storage::BackupRecord& record) { return Write(one, record); };
@@ -371,7 +380,7 @@ Status BackupArchive::ReadWindow(Followed& one) {
     one.cursor = one.model == ArchiveModel::kStreams ? one.streams.Finish() : one.next_cursor;
     // The window has all writes from before it began, and none from after it ended.
     now.at_ms = began_ms;
-    moment.at.at_ms = clock::MiddleMs(world.WallNow());
+    moment.at.at_ms = NowMs();
   }
   if (one.model == ArchiveModel::kStreams || one.model == ArchiveModel::kEvents) {
     one.paused_until = EndOfPauseAfter(began);
@@ -402,6 +411,7 @@ Status BackupArchive::Take(Followed& one, const storage::BackupRecord& record) {
     one.state.Add(std::string(key), record);
   } else {
     one.redis_packs = one.redis_packs || (HasRedisModel(one.declared) && IsPackedRedisKey(record));
+    one.effects.Take(record);
     return Write(one, record);
   }
   return Ok();
@@ -487,7 +497,7 @@ bool BackupArchive::WillAdopt(const Json& declared) const {
 
 void BackupArchive::FollowCluster() {
   if (!version_12_ || write_error_) return;
-  const std::uint64_t now_ms = clock::MiddleMs(copy_.session.world().WallNow());
+  const std::uint64_t now_ms = NowMs();
   for (const auto& one : followed_) {
     // The cluster map alone does not tell a CQL keyspace that was created again from a split one.
     const bool gone = one->model == ArchiveModel::kTables && one->error &&
@@ -549,7 +559,7 @@ Status BackupArchive::Adopt(const Json& declared) {
     if (!kept) write_error_ = kept.error();
   };
   COT_ASSIGN(BackedUpKeyspace keyspace, CopyOut(copy, numbered, &backup_));
-  keyspace.declared.Set("added_ms", clock::MiddleMs(copy_.session.world().WallNow()));
+  keyspace.declared.Set("added_ms", NowMs());
   AfterCopy(keyspace);
   backup_.manifest.keyspaces.push_back(std::move(keyspace));
   return Ok();
@@ -559,14 +569,15 @@ Status BackupArchive::FollowUntilStopped(SignalWatch& signals, const std::functi
   // The first round is kept at once, so that the manifest soon shows an archive.
   for (;;) {
     Status followed = Follow();
-    stopping_ = followed && signals.Wait(kFollowEvery).has_value();
+    const bool stops = followed && signals.Wait(kFollowEvery).has_value();
+    if (stops) COT_TRY(SettleEffects(*this, backup_));
+    stopping_ = stops;
     if (stopping_) {
       for (const auto& one : followed_) {
-        one->paused_until = {};
         if (tag_.empty() && !one->error) one->copy.retry_for = kLastWindowRetryFor;
         if (one->required) one->copy.retry_for = copy_.retry_for;
       }
-      followed = Follow();
+      followed = FollowNow();
     }
     if (followed && !stopping_ && MonotonicNow() < keep_at_) continue;
     if (CheckCluster() && followed) FollowCluster();

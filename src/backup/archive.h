@@ -20,9 +20,6 @@
 // others. README.md describes their records. Everything here blocks.
 namespace coterie::cli {
 
-/// Whether a keyspace of this kind can be archived, as the cluster map has it.
-bool CanBeArchived(const Json& declared);
-
 class BackupArchive {
  public:
   /// All outlive it. `tag` is given for a schedule. It ends the names of files, so that two
@@ -42,6 +39,8 @@ class BackupArchive {
   Status Follow();
   /// The same about once a second, for BackupPlaces::between_blocks. Follow reports the errors.
   void FollowIfDue();
+  /// Follow, also for the keyspaces that pause after a long window.
+  Status FollowNow();
   /// Makes it durable. Errors: as BackupPlace.
   Status Keep();
   /// Does both periodically until a signal arrives, and calls `kept` after each Keep. It also
@@ -60,6 +59,9 @@ class BackupArchive {
     std::vector<std::string> dropped;
   };
   Progress progress() const;
+  /// The earliest time of the databases with effects and their destinations that still advance.
+  std::uint64_t EffectsArchivedUntil() const;
+  std::uint64_t NowMs() const;
 
  private:
   struct Followed;

@@ -7,6 +7,7 @@
 #include <tuple>
 #include <utility>
 
+#include "backup/effects.h"
 #include "backup/past.h"
 #include "client/listed.h"
 #include "keyspace/streams.h"
@@ -129,10 +130,12 @@ ClusterRestorePlan PlanClusterRestore(const BackupManifest& manifest,
     if (manifest.Find(name.Text()) == nullptr) plan.later.push_back(name.Text());
   }
   // `main` is the likeliest to be refused, which should precede any change. `streams` lists the
-  // topics of all keyspaces, and restoring another one would create it with default settings.
+  // topics of all keyspaces, and restoring another one would create it with default settings. A
+  // relay needs the destinations of its database.
   std::ranges::sort(plan.steps, {}, [](const ClusterRestorePlan::Step& step) {
     return std::tuple(step.keyspace->name != "main",
-                      step.keyspace->name != keyspace::kStreamKeyspace, step.keyspace);
+                      step.keyspace->name != keyspace::kStreamKeyspace,
+                      HasEffects(step.keyspace->declared), step.keyspace);
   });
   plan.cluster.users = StateAtGoal(manifest.users, goal);
   plan.cluster.settings = StateAtGoal(manifest.settings, goal);

@@ -65,10 +65,13 @@ class ClusterRestore {
                   .authentication = journal_.authentication,
                   .supported = journal_.supported};
     }
+    COT_TRY(PlanEffects());
     if (plan_.cluster.settings.IsNull())
       plan_.shortfalls.emplace_back("The backup has no settings.");
     if (plan_.cluster.users.IsNull()) plan_.shortfalls.emplace_back("The backup has no users.");
     Say(RestorePlanText(plan_));
+    Say(EffectsCutText(cut_));
+    for (const std::string& warning : cut_.warnings) fmt::print(stderr, "Warning: {}\n", warning);
     for (const std::string& shortfall : plan_.shortfalls)
       fmt::print(stderr, "Warning: {}\n", shortfall);
     if (options_.goal.use_archive && times.limit_ms > journal_.times.limit_ms) {
@@ -95,6 +98,8 @@ class ClusterRestore {
     if (!journal_.supported || journal_.stage != Stage::kKeyspaces) return done;
     // A saga that found one of its keyspaces missing would fail for good.
     for (const std::string& name : restored_ranges_) spec_.pause.Forget(name);
+    // The relay of a database that is yet to be replaced would write to its restored destinations.
+    for (const auto& [keyspace, member] : cut_.members) spec_.pause.Forget(keyspace->name);
     fmt::print(
         stderr, "Run the command again to resume.{}\n",
         restored_ranges_.empty() ? "" : " Sagas and views wait for that, for up to an hour.");
@@ -108,6 +113,25 @@ class ClusterRestore {
  private:
   using Stage = RestoreJournal::Stage;
   using Step = ClusterRestorePlan::Step;
+
+  /// Moves the time of all range keyspaces to that of the databases with effects.
+  Status PlanEffects() {
+    using Time = EffectsGoal::Time;
+    EffectsGoal goal{options_.goal.use_archive ? Time::kLatest : Time::kEarliest};
+    if (options_.goal.at_ms != 0) goal = {Time::kGiven, options_.goal.at_ms};
+    if (resumes_) goal = {Time::kResumed, journal_.times.ranges_ms};
+    std::vector<const BackedUpKeyspace*> restored;
+    restored.reserve(plan_.steps.size());
+    for (const Step& step : plan_.steps) restored.push_back(step.keyspace);
+    COT_ASSIGN(cut_, ChooseEffectsCut(backup_, restored, goal));
+    if (cut_.members.empty()) return Ok();
+    journal_.times.ranges_ms = cut_.at_ms;
+    plan_ = PlanClusterRestore(backup_.manifest, options_.goal, journal_.times);
+    for (Step& step : plan_.steps) {
+      if (cut_.members.contains(step.keyspace)) step.until_ms = step.reaches_ms = cut_.at_ms;
+    }
+    return Ok();
+  }
 
   void Say(const std::string& text) const {
     fmt::print(options_.out, "{}", text);
@@ -279,6 +303,12 @@ class ClusterRestore {
   }
 
   Status Fill(const RestoreSpec& spec, const Step& step, std::int64_t date_s) {
+    if (cut_.members.contains(step.keyspace)) {
+      COT_ASSIGN(const std::string text, RestoreAtCut(spec, session_, backup_, *step.keyspace,
+                                                      step.keyspace->name, cut_, options_.scratch));
+      Say(text);
+      return Ok();
+    }
     const bool raises = journal_.supported && !options_.keep_revisions;
     COT_ASSIGN(const std::string text, RestoreUpTo(spec, session_, backup_, *step.keyspace,
                                                    {.until = {0, step.until_ms},
@@ -294,6 +324,7 @@ class ClusterRestore {
   const ClusterRestoreOptions& options_;
   RestoreJournal journal_;
   ClusterRestorePlan plan_;
+  EffectsCut cut_;
   bool resumes_ = false;
   Json restored_ = Json::Array();
   std::vector<std::string> restored_ranges_;

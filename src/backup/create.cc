@@ -9,6 +9,7 @@
 
 #include "backup/cluster.h"
 #include "backup/copy.h"
+#include "backup/effects.h"
 #include "backup/files.h"
 #include "backup/restore.h"
 #include "base/feature.h"
@@ -206,6 +207,12 @@ bool AllowsSegments(const NodeView& node) {
                     Feature::kHistoryHolds);
 }
 
+bool AllowsEffects(const NodeView& node) {
+  return node.report &&
+         HasFeature(static_cast<std::uint32_t>(node.report->raw["active_version"].Int()),
+                    Feature::kSqlEffects);
+}
+
 /// Tells every node that responds, for its metric of backup age. The backup is complete whether or
 /// not this succeeds. The request ends a cut that does not exist, so an older node ignores it.
 void ReportCompleted(const std::vector<NodeView>& nodes, const BackupManifest& manifest) {
@@ -240,7 +247,7 @@ Result<BackupManifest> CreateBackup(const BackupSpec& spec, AdminSession& sessio
                                     BackupPlaces& places) {
   COT_ASSIGN(const std::vector<NodeView> nodes, FindNodesWithRetry(spec.cluster, kReadPatience));
   COT_ASSIGN(const Json map, NewestMap(spec.cluster, "/keyspaces", kReadPatience));
-  COT_ASSIGN(const std::vector<Json> keyspaces, Chosen(spec.keyspaces, map));
+  COT_ASSIGN(std::vector<Json> keyspaces, Chosen(spec.keyspaces, map));
   WarnOfPlainBackup(nodes, spec.key);
   std::string cluster;
   for (const NodeView& node : nodes) {
@@ -255,12 +262,19 @@ Result<BackupManifest> CreateBackup(const BackupSpec& spec, AdminSession& sessio
       if (!WhyLeftOut(keyspace).empty()) manifest.skipped.push_back(keyspace["name"].Text());
     }
   }
-  const BackupCopy copy{.session = session,
-                        .cluster = spec.cluster,
-                        .bytes_per_second = spec.bytes_per_second,
-                        .progress = TellProgress("Copying")};
+  BackupCopy copy{
+      .session = session, .cluster = spec.cluster, .bytes_per_second = spec.bytes_per_second};
+  EffectsBackup effects(copy, *backup, spec.archived);
+  copy.progress = [&effects, tell = TellProgress("Copying")](const BackedUpKeyspace& keyspace) {
+    effects.HoldHistory();
+    if (tell) tell(keyspace);
+  };
+  const bool may_have_effects = std::ranges::any_of(nodes, AllowsEffects);
+  if (may_have_effects) COT_TRY(effects.Begin(keyspaces));
   COT_ASSIGN(const auto unreadable,
              CopyKeyspaces(spec, copy, keyspaces, map["version"].Int(), *backup));
+  if (may_have_effects) effects.FindNewUsers();
+  COT_TRY(effects.Archive());
   if (spec.keyspaces.empty()) COT_TRY(CopyCluster(spec.cluster, manifest));
   for (const BackupManifest::Unreadable& keyspace : unreadable) {
     std::erase_if(manifest.unreadable, [&](const auto& one) { return one.name == keyspace.name; });

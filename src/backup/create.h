@@ -23,6 +23,7 @@ struct BackupSpec {
   /// If set, these are called around the copy of each keyspace.
   std::function<void(const BackupManifest& manifest, const Json& declared)> before_copy{};
   std::function<void(const BackedUpKeyspace& keyspace)> after_copy{};
+  bool archived = false;  ///< the caller archives it, and calls SettleEffects
 };
 
 /// Makes a backup, or goes on with one that was cut short there. Errors: kNotEmpty: something else

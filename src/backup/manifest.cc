@@ -7,6 +7,7 @@
 #include <span>
 #include <utility>
 
+#include "backup/effects.h"
 #include "backup/generations.h"
 #include "backup/object_audit.h"
 #include "backup/place.h"
@@ -16,6 +17,7 @@
 #include "client/placement_view.h"
 #include "client/process.h"
 #include "keyspace/files.h"
+#include "keyspace/traits.h"
 #include "security/base64.h"
 #include "security/scram.h"
 
@@ -109,7 +111,8 @@ void ReadArchive(const Json& item, BackedUpKeyspace& keyspace) {
 int FormatOf(const BackupManifest& manifest) {
   for (const BackedUpKeyspace& keyspace : manifest.keyspaces) {
     if (std::ranges::any_of(keyspace.parts, &BackupPart::linked)) return kFormatOfVersion12;
-    if (HasRedisPacks(keyspace.declared)) return kFormatOfVersion12;
+    if (HasRedisPacks(keyspace.declared) || HasEffects(keyspace.declared))
+      return kFormatOfVersion12;
     if (GenerationOf(keyspace.declared) > 1) return kFormatOfVersion12;
     if (keyspace.indexed != 0 || keyspace.declared["archives_internal"].Bool())
       return kFormatOfVersion12;
@@ -267,6 +270,19 @@ Result<BackupManifest> WithIndexedChanges(BackupPlaces& places, const std::strin
 }  // namespace
 
 bool HasRedisModel(const Json& declared) { return declared["partition"].Text() == "slot"; }
+
+bool CanBeArchived(const Json& declared) {
+  const std::string& replication = declared["replication"].Text();
+  const ArchiveModel model = ArchiveModelOf(declared);
+  // After a failover, a primary may give the same offsets to other records.
+  if (model == ArchiveModel::kStreams || model == ArchiveModel::kEvents)
+    return replication == "raft";
+  if (model != ArchiveModel::kKeys || declared["partition"].Text() == "range") return true;
+  // The shards of the Redis model have no common order.
+  if (HasRedisModel(declared)) return declared["shards"].items().size() == 1;
+  const keyspace::Traits* const traits = keyspace::FindTraits(replication);
+  return traits != nullptr && traits->model == keyspace::Model::kKv;
+}
 
 ArchiveModel ArchiveModelOf(const Json& declared) {
   const std::string& partition = declared["partition"].Text();

@@ -59,6 +59,8 @@ enum class ArchiveModel : std::uint8_t {
   kTables,
 };
 ArchiveModel ArchiveModelOf(const Json& declared);
+/// Whether a keyspace of this kind can be archived, as the cluster map has it.
+bool CanBeArchived(const Json& declared);
 
 struct BackedUpKeyspace {
   std::string name;

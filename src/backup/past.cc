@@ -131,28 +131,12 @@ class Merged {
   BackupKind kind_{};
 };
 
-/// Error kInvalidArgument: that moment is not in the archive.
-Status Check(const BackedUpKeyspace& from, const BackupMoment& until) {
-  const BackupMoment begin = EarliestMoment(from), end = from.archived;
-  const auto bad = [&](const std::string& why) {
-    return Fail(ErrorCode::kInvalidArgument, fmt::format("'{}' {}", from.name, why));
-  };
-  if (end.at_ms == 0) return bad("has no archive. Omit --at to restore it as of the backup.");
-  if (until.revision != 0 && begin.revision == 0)
-    return bad("is archived by time only. Pass a time to --at.");
-  if (until.revision != 0) {
-    if (until.revision >= begin.revision && until.revision <= end.revision) return Ok();
-    return bad(fmt::format("is archived from revision {} to {}.", begin.revision, end.revision));
-  }
-  if (until.at_ms >= begin.at_ms && until.at_ms <= end.at_ms) return Ok();
-  return bad(fmt::format("is archived from {} to {}.", TimeText(begin.at_ms), TimeText(end.at_ms)));
-}
-
 Status CopyPastKeys(PastCopy& copy) {
   WritesUntil writes(copy.from.moment(), copy.until);
   COT_TRY(VisitRecords(
       copy.backup, copy.from.changes,
       [&writes](const BackupRecord& record, const BlockPlace&) { return writes.Take(record); }));
+  if (copy.cut != nullptr) writes.Apply(copy.cut->members.at(&copy.from).changes);
   copy.at = writes.at();
   return MergeWrites(copy.backup, copy.from, writes, copy.write);
 }
@@ -164,7 +148,7 @@ Status CopyPastRecords(PastCopy& copy, BackedUpKeyspace& past) {
     case ArchiveModel::kFiles:
       return CopyPastFiles(copy, past.declared, past.warnings);
     case ArchiveModel::kStreams:
-      return CopyPastStreams(copy);
+      return copy.cut != nullptr ? CopyStreamsAtCut(copy, past.warnings) : CopyPastStreams(copy);
     case ArchiveModel::kEvents:
       return CopyPastEvents(copy);
     case ArchiveModel::kTables:
@@ -177,7 +161,8 @@ Status CopyPastRecords(PastCopy& copy, BackedUpKeyspace& past) {
 /// The keyspace as a backup of that moment would have it, in `to`; nullopt: it is `from`.
 Result<std::optional<BackedUpKeyspace>> CopyPast(OpenBackup& backup, const BackedUpKeyspace& from,
                                                  const BackupMoment& until, OpenBackup& to,
-                                                 BackgroundPause& pause, BackupMoment* at) {
+                                                 BackgroundPause& pause, const EffectsCut* cut,
+                                                 BackupMoment* at) {
   PartWriter file(to, from.parts.front().file);
   COT_TRY(file.Begin());
   bool has_internal = false;
@@ -186,12 +171,14 @@ Result<std::optional<BackedUpKeyspace>> CopyPast(OpenBackup& backup, const Backe
     pause.Renew();
     return file.Add("", record);
   };
-  PastCopy copy{.backup = backup, .from = from, .until = until, .write = write};
+  PastCopy copy{.backup = backup, .from = from, .until = until, .write = write, .cut = cut};
   BackedUpKeyspace past{.name = from.name, .declared = from.declared};
   COT_TRY(CopyPastRecords(copy, past));
   *at = copy.at;
   at->at_ms = std::min(at->at_ms, from.archived.at_ms);
-  if (has_internal && !from.declared["archives_internal"].Bool()) {
+  if (cut != nullptr && ArchiveModelOf(from.declared) != ArchiveModel::kEvents)
+    at->at_ms = cut->at_ms;
+  if (has_internal && from.archived.at_ms != 0 && !from.declared["archives_internal"].Bool()) {
     past.warnings.emplace_back(
         "The archive began before cluster version 12, so sagas and external transactions may "
         "resume from their state in the backup, and repeat later steps.");
@@ -227,14 +214,15 @@ Result<std::string> RestoreMerged(const RestoreSpec& spec, AdminSession& session
   const BackupMoment& until = target.until;
   // The last window may have ended after the time up to which it is complete.
   const bool to_end = until.at_ms >= from.archived.at_ms;
+  BackupMoment last = to_end ? kAfterAllWindows : until;
+  if (target.cut != nullptr) last = {0, target.cut->members.at(&from).until_ms};
   BackupManifest manifest = backup.manifest;
   manifest.id = IdOfPast(backup.manifest, until);
   const std::string dir = ScratchDirectoryOf(backup.manifest, until, target.scratch);
   OpenBackup copy(backup.places(), dir, backup.key(), std::move(manifest));
   BackupMoment at;
   Result<std::string> done = std::string();
-  const auto past =
-      CopyPast(backup, from, to_end ? kAfterAllWindows : until, copy, spec.pause, &at);
+  const auto past = CopyPast(backup, from, last, copy, spec.pause, target.cut, &at);
   if (past) {
     done = *past ? RestoreRaised(spec, session, copy, **past, name, target.revision_date_s)
                  : RestoreSelected(spec, session, backup, from, name);
@@ -248,7 +236,7 @@ Result<std::string> RestoreMerged(const RestoreSpec& spec, AdminSession& session
                        : at.at_ms == 0
                            ? fmt::format("revision {}", at.revision)
                            : fmt::format("{}, revision {}", TimeText(at.at_ms), at.revision));
-  if (!to_end && until.at_ms > at.at_ms + kExpectedMs) {
+  if (!to_end && target.cut == nullptr && until.at_ms > at.at_ms + kExpectedMs) {
     *done += fmt::format(
         "Later writes were archived in one batch after that time.{}\n",
         EarliestMoment(from).revision == 0 ? "" : " Use --at REVISION to restore part of it.");
@@ -275,6 +263,22 @@ BackupMoment EarliestMoment(const BackedUpKeyspace& keyspace) {
   if (model != ArchiveModel::kStreams && model != ArchiveModel::kTables) return keyspace.moment();
   // Their copies are not of one instant.
   return {0, keyspace.parts.empty() ? 0 : keyspace.parts.back().ended_ms};
+}
+
+Status CheckArchivedMoment(const BackedUpKeyspace& from, const BackupMoment& until) {
+  const BackupMoment begin = EarliestMoment(from), end = from.archived;
+  const auto bad = [&](const std::string& why) {
+    return Fail(ErrorCode::kInvalidArgument, fmt::format("'{}' {}", from.name, why));
+  };
+  if (end.at_ms == 0) return bad("has no archive. Omit --at to restore it as of the backup.");
+  if (until.revision != 0 && begin.revision == 0)
+    return bad("is archived by time only. Pass a time to --at.");
+  if (until.revision != 0) {
+    if (until.revision >= begin.revision && until.revision <= end.revision) return Ok();
+    return bad(fmt::format("is archived from revision {} to {}.", begin.revision, end.revision));
+  }
+  if (until.at_ms >= begin.at_ms && until.at_ms <= end.at_ms) return Ok();
+  return bad(fmt::format("is archived from {} to {}.", TimeText(begin.at_ms), TimeText(end.at_ms)));
 }
 
 std::string TimeText(std::uint64_t at_ms) {
@@ -352,6 +356,16 @@ Result<bool> WritesUntil::Take(const BackupRecord& record) {
   }
 }
 
+void WritesUntil::Apply(const RowChanges& changes) {
+  for (const auto& [key, value] : changes) {
+    std::optional<std::string>& record = keys_[key];
+    record.reset();
+    if (!value) continue;
+    PutLengthPrefixed(record.emplace(), key);
+    *record += *value;
+  }
+}
+
 Result<bool> WritesUntil::End(const ArchivedMoment& moment) {
   const bool by_time = until_.revision == 0;
   const bool over =
@@ -369,7 +383,7 @@ Result<bool> WritesUntil::End(const ArchivedMoment& moment) {
 Result<std::string> RestorePast(const RestoreSpec& spec, AdminSession& session, OpenBackup& backup,
                                 const BackedUpKeyspace& from, const std::string& name,
                                 const BackupMoment& until, const std::string& scratch) {
-  COT_TRY(Check(from, until));
+  COT_TRY(CheckArchivedMoment(from, until));
   return RestoreMerged(spec, session, backup, from, name, {.until = until, .scratch = scratch});
 }
 
@@ -380,6 +394,13 @@ Result<std::string> RestoreUpTo(const RestoreSpec& spec, AdminSession& session, 
   if (target.until.at_ms == 0 || unchanged)
     return RestoreRaised(spec, session, backup, from, from.name, target.revision_date_s);
   return RestoreMerged(spec, session, backup, from, from.name, target);
+}
+
+Result<std::string> RestoreAtCut(const RestoreSpec& spec, AdminSession& session, OpenBackup& backup,
+                                 const BackedUpKeyspace& from, const std::string& name,
+                                 const EffectsCut& cut, const std::string& scratch) {
+  return RestoreMerged(spec, session, backup, from, name,
+                       {.until = {0, cut.at_ms}, .scratch = scratch, .cut = &cut});
 }
 
 std::uint64_t IdOfPast(const BackupManifest& manifest, const BackupMoment& until) {

@@ -7,6 +7,7 @@
 #include <string_view>
 
 #include "backup/archive.h"
+#include "backup/effects_cut.h"
 #include "backup/restore.h"
 #include "base/status.h"
 
@@ -22,6 +23,8 @@ std::string TimeText(std::uint64_t at_ms);
 
 /// The first moment to which its archive can restore it.
 BackupMoment EarliestMoment(const BackedUpKeyspace& keyspace);
+/// Error kInvalidArgument: that moment is not in the archive.
+Status CheckArchivedMoment(const BackedUpKeyspace& from, const BackupMoment& until);
 
 /// What writes up to a moment have made of their keys. Pure; in memory, so an archive of weeks
 /// needs as much of it as was changed in that time.
@@ -34,6 +37,9 @@ class WritesUntil {
 
   /// The next of the archive. False: all that counts was taken. Error kMalformed.
   Result<bool> Take(const storage::BackupRecord& record);
+
+  /// After the last Take: replaces or deletes these rows of a range keyspace.
+  void Apply(const RowChanges& changes);
 
   /// Each key's record as a backup has it; nullopt: it was deleted.
   const std::map<std::string, std::optional<std::string>>& keys() const { return keys_; }
@@ -65,10 +71,15 @@ struct PastTarget {
   BackupMoment until;  ///< at or after the end of the archive: all of it; zero: none of it
   std::string scratch;
   std::int64_t revision_date_s = 0;  ///< for RevisionAfterRestore; 0: the revision is kept
+  const EffectsCut* cut = nullptr;   ///< of which the keyspace is a member
 };
 /// Restores a keyspace under its own name, as far as its archive goes towards the target.
 Result<std::string> RestoreUpTo(const RestoreSpec& spec, AdminSession& session, OpenBackup& backup,
                                 const BackedUpKeyspace& from, const PastTarget& target);
+/// Restores a member of `cut`, as RestorePast does.
+Result<std::string> RestoreAtCut(const RestoreSpec& spec, AdminSession& session, OpenBackup& backup,
+                                 const BackedUpKeyspace& from, const std::string& name,
+                                 const EffectsCut& cut, const std::string& scratch);
 /// The ID of the backup as of `until`. It is the same each time, so that an import can resume.
 std::uint64_t IdOfPast(const BackupManifest& manifest, const BackupMoment& until);
 /// Where a restore that was killed has left its copy.

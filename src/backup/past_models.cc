@@ -1,9 +1,12 @@
 // Point-in-time recovery of the models whose archives have state rows and log rows.
 #include "backup/past_models.h"
 
+#include <fmt/format.h>
+
 #include <map>
 #include <utility>
 
+#include "backup/effects.h"
 #include "backup/selective_restore.h"
 #include "backup/stream_archive.h"
 #include "base/varint_reader.h"
@@ -36,13 +39,27 @@ Status VisitLogRows(const PastCopy& copy, std::uint64_t windows,
                       });
 }
 
-Result<StateUntil> ReadStateUntil(PastCopy& copy, StateRows base = {}) {
-  StateUntil state(std::move(base), copy.until.at_ms);
+Result<StateUntil> ReadStateUntil(PastCopy& copy, std::uint64_t until_ms, StateRows base = {}) {
+  StateUntil state(std::move(base), until_ms);
   COT_TRY(VisitRecords(
       copy.backup, copy.from.changes,
       [&state](const BackupRecord& record, const BlockPlace&) { return state.Take(record); }));
   copy.at.at_ms = state.at_ms();
   return state;
+}
+
+/// Writes the streams that `state` lists, from the backup and the archive's first windows.
+Status MergeStreams(const PastCopy& copy, const StateRows& state, std::uint64_t windows,
+                    const RecordSink& write) {
+  StreamMerge merge(state, write);
+  COT_TRY(merge.Begin());
+  StreamArchiver base;
+  const RecordSink log = [&merge](const BackupRecord& row) { return merge.TakeLogRow(row.bytes); };
+  COT_TRY(VisitBackup(copy,
+                      [&](const BackupRecord& record) { return base.Take(record, nullptr, log); }));
+  COT_TRY(VisitLogRows(copy, windows,
+                       [&merge](std::string_view row) { return merge.TakeLogRow(row); }));
+  return merge.End();
 }
 
 /// The key and value of a kEventRow.
@@ -152,22 +169,31 @@ class TableRowWriter {
 }  // namespace
 
 Status CopyPastStreams(PastCopy& copy) {
-  COT_ASSIGN(const StateUntil state, ReadStateUntil(copy));
+  COT_ASSIGN(const StateUntil state, ReadStateUntil(copy, copy.until.at_ms));
   copy.same_as_backup = state.windows() == 0;
   if (copy.same_as_backup) return Ok();
-  StreamMerge merge(state.rows(), copy.write);
-  COT_TRY(merge.Begin());
-  StreamArchiver base;
-  const RecordSink log = [&merge](const BackupRecord& row) { return merge.TakeLogRow(row.bytes); };
-  COT_TRY(VisitBackup(copy,
-                      [&](const BackupRecord& record) { return base.Take(record, nullptr, log); }));
-  COT_TRY(VisitLogRows(copy, state.windows(),
-                       [&merge](std::string_view row) { return merge.TakeLogRow(row); }));
-  return merge.End();
+  return MergeStreams(copy, state.rows(), state.windows(), copy.write);
+}
+
+// The records must include all that the databases have delivered or consumed. Consumers' offsets
+// and the state of queues must include nothing that followed a transaction which they lack.
+Status CopyStreamsAtCut(PastCopy& copy, std::vector<std::string>& warnings) {
+  COT_ASSIGN(const StateUntil earlier, ReadStateUntil(copy, copy.cut->at_ms - kEffectsMarginMs));
+  COT_ASSIGN(const StateUntil later, ReadStateUntil(copy, copy.until.at_ms));
+  LateBatchFilter filter(*copy.cut, copy.write);
+  COT_TRY(MergeStreams(copy, WithLaterRecords(earlier.rows(), later.rows()), later.windows(),
+                       [&filter](const BackupRecord& record) { return filter.Take(record); }));
+  for (const std::string& topic : filter.overconsumed()) {
+    warnings.push_back(
+        fmt::format("A database has consumed records of '{}' that were published after its time, "
+                    "and may consume them twice. Another time with --at may avoid that.",
+                    topic));
+  }
+  return Ok();
 }
 
 Status CopyPastEvents(PastCopy& copy) {
-  COT_ASSIGN(const StateUntil state, ReadStateUntil(copy));
+  COT_ASSIGN(const StateUntil state, ReadStateUntil(copy, copy.until.at_ms));
   copy.same_as_backup = state.windows() == 0;
   if (copy.same_as_backup) return Ok();
   events::ShardRecord shard;
@@ -197,7 +223,7 @@ Status CopyPastTables(PastCopy& copy) {
     return false;
   };
   COT_TRY(VisitRecords(copy.backup, copy.from.parts, first));
-  COT_ASSIGN(const StateUntil state, ReadStateUntil(copy, std::move(base)));
+  COT_ASSIGN(const StateUntil state, ReadStateUntil(copy, copy.until.at_ms, std::move(base)));
   // Writes have their own times, but a change of the schema has only that of its window.
   if (!state.changes_next()) copy.at.at_ms = copy.until.at_ms;
   const auto stored = state.rows().find(schema_key);

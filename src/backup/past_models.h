@@ -16,12 +16,15 @@ struct PastCopy {
   const BackedUpKeyspace& from;
   const BackupMoment until;
   const RecordSink write;
+  const EffectsCut* const cut = nullptr;  ///< as in PastTarget
   /// The moment that the records are of, with the revision that a restore needs.
   BackupMoment at{};
   bool same_as_backup = false;  ///< nothing was written, because `from` is of that moment
 };
 
 Status CopyPastStreams(PastCopy& copy);
+/// For a member of `copy.cut`.
+Status CopyStreamsAtCut(PastCopy& copy, std::vector<std::string>& warnings);
 Status CopyPastEvents(PastCopy& copy);
 Status CopyPastTables(PastCopy& copy);
 /// `declared` and `warnings` are those of the new backup.

@@ -9,6 +9,8 @@
 #include <unordered_set>
 #include <utility>
 
+#include "backup/effect_rows.h"
+#include "backup/effects.h"
 #include "backup/object_audit.h"
 #include "backup/salvage.h"
 #include "backup/sql_repair.h"
@@ -349,7 +351,8 @@ Result<BackedUpKeyspace> SalvageRanges(AdminSession& session, const SalvagePlan&
     COT_TRY(SaveRowsAndCatalog(ranges, writer, found));
   }
   for (const auto& [begin, end] : InternalSpans()) {
-    COT_TRY(ranges.Scan(begin, end, [&writer](const std::string& key, const std::string& value) {
+    COT_TRY(ranges.Scan(begin, end, [&](const std::string& key, const std::string& value) {
+      if (key == RelayStateKey()) MarkEffects(saved.declared);
       return AddSalvagedRow(writer, key, value);
     }));
   }
@@ -361,6 +364,11 @@ Result<BackedUpKeyspace> SalvageRanges(AdminSession& session, const SalvagePlan&
     saved.warnings.emplace_back(
         "The record of the database's word boundaries is lost, so it gets those of format version "
         "11. If it is newer, recompute its tsvector values and REINDEX its text search indexes.");
+  }
+  if (HasEffects(saved.declared)) {
+    saved.warnings.emplace_back(
+        "Its topics, queues and events are saved as of other times, so effects of its "
+        "transactions may be lost, repeated or without their rows.");
   }
   WarnOfUndecided(ranges, saved);
   std::vector<SurvivingReplica> used;

@@ -7,6 +7,8 @@
 #include "model/streams/batch.h"
 #include "model/streams/contents.h"
 #include "model/streams/layout.h"
+#include "model/streams/records.h"
+#include "model/streams/relay_producer.h"
 #include "model/streams/settings.h"
 
 namespace coterie::cli {
@@ -54,6 +56,15 @@ std::optional<streams::PartitionRecord> ExtentOf(const PartitionRow& row) {
     return std::nullopt;
   }
   return extent;
+}
+
+std::optional<std::pair<PartitionRow, streams::PartitionRecord>> ParseExtentRow(
+    const StateRow& stored) {
+  const auto row =
+      stored.kind == BackupKind::kPartitionRow ? ParsePartitionRow(stored.bytes) : std::nullopt;
+  auto extent = row ? ExtentOf(*row) : std::nullopt;
+  if (!extent) return std::nullopt;
+  return std::pair(*row, std::move(*extent));
 }
 
 std::int64_t FirstOmitted(const streams::PartitionRecord& extent) {
@@ -156,6 +167,57 @@ std::string StreamArchiver::Finish() {
     each = rows.empty() ? repeated_.erase(each) : std::next(each);
   }
   return node::backup::EncodeStreamCursor(std::exchange(cursor_, {}));
+}
+
+StateRows WithLaterRecords(StateRows earlier, const StateRows& later) {
+  std::set<std::string_view> recreated;
+  for (const auto& [key, stored] : later) {
+    const auto extent = ParseExtentRow(stored);
+    const auto before = earlier.find(key);
+    if (!extent || before == earlier.end()) continue;
+    const auto old = ParseExtentRow(before->second);
+    if (old && old->second.slot() != extent->second.slot()) recreated.insert(extent->first.stream);
+  }
+  for (const auto& [key, stored] : later) {
+    if (stored.kind == BackupKind::kStream) {
+      const auto [name, stream] = ParseListedStream(stored.bytes);
+      if (recreated.contains(name)) continue;
+      StateRow& kept = earlier.try_emplace(key, stored).first->second;
+      if (ParseListedStream(kept.bytes).second.partitions < stream.partitions) kept = stored;
+    }
+    const auto extent = ParseExtentRow(stored);
+    if (!extent || recreated.contains(extent->first.stream)) continue;
+    StateRow& kept = earlier.try_emplace(key, stored).first->second;
+    auto longer = ParseExtentRow(kept);
+    if (!longer) continue;
+    longer->second.set_end(extent->second.end());
+    kept.bytes = extent->first.partition;
+    streams::Append({streams::layout::kPartitions, {}, longer->second.SerializeAsString()},
+                    kept.bytes);
+  }
+  return earlier;
+}
+
+Status LateBatchFilter::Take(const BackupRecord& record) {
+  const auto row =
+      record.kind == BackupKind::kPartitionRow ? ParsePartitionRow(record.bytes) : std::nullopt;
+  const bool is_batch = row && row->row.space == streams::layout::kBatches;
+  const auto head = is_batch ? streams::ReadHead(row->row.value) : std::nullopt;
+  const auto last = head ? cut_.last_numbers.find(head->producer) : cut_.last_numbers.end();
+  if (last == cut_.last_numbers.end() ||
+      streams::RelayBatchNumber(head->producer_epoch, head->sequence) <= last->second)
+    return sink_(record);
+  const auto consumed = cut_.consumed.find({std::string(row->stream), row->number});
+  if (consumed != cut_.consumed.end() && consumed->second > head->base)
+    overconsumed_.emplace(row->stream);
+  // A consumer that reads up to the end waits for a batch that ends there, and skips a marker.
+  std::string marker = streams::MakeMarker(head->producer, 0, /*committed=*/true, head->newest_ms);
+  streams::PlaceBatch(marker, head->next() - 1, 0);
+  std::string offset;
+  PutBigEndian64(offset, static_cast<std::uint64_t>(head->next() - 1));
+  std::string bytes(row->partition);
+  streams::Append({streams::layout::kBatches, offset, marker}, bytes);
+  return sink_({record.kind, record.passing, bytes});
 }
 
 Status StreamMerge::Begin() {

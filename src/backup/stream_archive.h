@@ -10,6 +10,7 @@
 #include <utility>
 #include <vector>
 
+#include "backup/effects_cut.h"
 #include "backup/state_rows.h"
 #include "service/backup/archive_protocol.h"
 
@@ -37,6 +38,28 @@ class StreamArchiver {
   /// The offset and checksum of the log rows that later cuts repeat, by partition and incarnation.
   std::map<std::pair<std::string, std::uint64_t>, std::set<std::pair<std::int64_t, std::uint64_t>>>
       repeated_;
+};
+
+/// The state rows of `earlier`, with the partitions as long as in `later`, and with the streams
+/// that only that has. A stream that was deleted in between stays as it was.
+StateRows WithLaterRecords(StateRows earlier, const StateRows& later);
+
+/// Passes the records of a backup on, with a marker in place of each batch that a relay has sealed
+/// after the time of its database.
+class LateBatchFilter {
+ public:
+  /// `cut` outlives it.
+  LateBatchFilter(const EffectsCut& cut, RecordSink sink) : cut_(cut), sink_(std::move(sink)) {}
+
+  /// Errors: those of the sink.
+  Status Take(const storage::BackupRecord& record);
+  /// The topics of which a database has consumed records that were not passed on.
+  const std::set<std::string>& overconsumed() const { return overconsumed_; }
+
+ private:
+  const EffectsCut& cut_;
+  const RecordSink sink_;
+  std::set<std::string> overconsumed_;
 };
 
 /// Writes the records that a backup would have had, from the state rows and log rows up to then.

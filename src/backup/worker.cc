@@ -11,6 +11,7 @@
 #include "backup/archive.h"
 #include "backup/create.h"
 #include "backup/destination.h"
+#include "backup/effects.h"
 #include "base/coding.h"
 #include "base/text.h"
 #include "base/utf8.h"
@@ -137,14 +138,17 @@ class ScheduledWork {
     }
     run.set_incremental(!manifest->since.empty());
     run.set_verified(plan_.verify());
+    if (archive_ != nullptr && lacking.empty()) {
+      archived_->manifest = *manifest;
+      COT_TRY(SettleEffects(*archive_, *archived_));
+    }
     COT_TRY(MarkFinished(places_, dir_, *manifest, lacking.empty(), task_.run().extra()));
     if (!lacking.empty()) {
       run.set_error(ShortError(fmt::format(
           "The backup lacks unreadable data of {}. The rest is saved.", Listed(lacking))));
       archive_.reset();
-    } else if (plan_.archive()) {
-      if (archive_ == nullptr) OpenArchive(*manifest);
-      archived_->manifest = std::move(*manifest);
+    } else if (plan_.archive() && archive_ == nullptr) {
+      OpenArchive(std::move(*manifest));
     }
     return Ok();
   }
@@ -159,6 +163,7 @@ class ScheduledWork {
                     .bytes_per_second = plan_.bytes_per_second(),
                     .key = key_};
     if (plan_.archive()) {
+      spec.archived = true;
       spec.before_copy = [this](const BackupManifest& manifest, const Json& declared) {
         if (archive_ == nullptr) OpenArchive(manifest);
         archive_->BeforeCopy(declared);

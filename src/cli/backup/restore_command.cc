@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <cstdint>
 #include <cstdio>
+#include <iterator>
 #include <memory>
 #include <string>
 #include <string_view>
@@ -14,6 +15,8 @@
 #include "backup/cluster_plan.h"
 #include "backup/cluster_restore.h"
 #include "backup/destination.h"
+#include "backup/effects.h"
+#include "backup/effects_cut.h"
 #include "backup/files.h"
 #include "backup/past.h"
 #include "backup/restore.h"
@@ -119,7 +122,58 @@ Result<std::vector<const BackedUpKeyspace*>> KeyspacesToRestore(const BackupOpti
     return Fail(ErrorCode::kNoKeyspace, fmt::format("The backup has no keyspace '{}'{}.", name,
                                                     unreadable ? ": it was unreadable" : ""));
   }
+  // A relay starts also if the command fails, and needs the destinations of its database.
+  std::vector<const BackedUpKeyspace*> databases;
+  std::ranges::copy_if(found, std::back_inserter(databases), HasEffects,
+                       &BackedUpKeyspace::declared);
+  std::erase_if(found, [](const BackedUpKeyspace* one) { return HasEffects(one->declared); });
+  found.insert(found.end(), databases.begin(), databases.end());
   return found;
+}
+
+/// Whether a database of this cluster has that name, and a relay.
+Result<bool> HasLiveOriginal(const BackupOptions& options, AdminSession& session,
+                             const std::string& name) {
+  const Result<Json> declared = DeclaredKeyspace(options.cluster, name);
+  if (!declared && declared.error().code == ErrorCode::kNoKeyspace) return false;
+  if (!declared) return std::unexpected(declared.error());
+  return UsesEffects({.session = session, .cluster = options.cluster}, *declared);
+}
+
+/// Also prints what it means for the effects of transactions.
+Result<EffectsCut> PlanEffects(const BackupOptions& options, AdminSession& session,
+                               OpenBackup& backup,
+                               const std::vector<const BackedUpKeyspace*>& keyspaces,
+                               const BackupMoment& at) {
+  if (keyspaces.empty()) return EffectsCut();
+  const BackedUpKeyspace& first = *keyspaces.front();
+  if (!options.table.empty()) {
+    if (HasEffects(first.declared)) {
+      fmt::print(stderr,
+                 "Note: only the table is restored. The records, events and consumed offsets of "
+                 "its transactions stay as they are now.\n");
+    }
+    return EffectsCut();
+  }
+  if (!options.as.empty() && options.as != first.name) {
+    if (!HasEffects(first.declared)) return EffectsCut();
+    COT_ASSIGN(const bool beside, HasLiveOriginal(options, session, first.name));
+    if (beside) {
+      fmt::print(stderr,
+                 "Note: '{}' delivers its own effects, so the copy gets none that were pending. "
+                 "It keeps the consumed offsets.\n",
+                 first.name);
+      if (!options.at.empty()) COT_TRY(CheckArchivedMoment(first, at));
+      return CutWithoutPendingEffects(backup, first, at.at_ms);
+    }
+  }
+  using Time = EffectsGoal::Time;
+  COT_ASSIGN(EffectsCut cut,
+             ChooseEffectsCut(backup, keyspaces,
+                              {options.at.empty() ? Time::kEarliest : Time::kGiven, at.at_ms}));
+  fmt::print(stderr, "{}", EffectsCutText(cut));
+  for (const std::string& warning : cut.warnings) fmt::print(stderr, "Warning: {}\n", warning);
+  return cut;
 }
 
 Result<RestoreSpec> RestoreSpecOf(const BackupOptions& options, BackgroundPause& background) {
@@ -144,6 +198,7 @@ Result<Json> RestoreData(const BackupOptions& options, AdminSession& session, Op
   COT_ASSIGN(const BackupMoment at,
              options.at.empty() ? Result<BackupMoment>() : ParseMoment(options.at));
   COT_ASSIGN(const auto keyspaces, KeyspacesToRestore(options, backup.manifest, at.at_ms));
+  COT_ASSIGN(const EffectsCut cut, PlanEffects(options, session, backup, keyspaces, at));
   // It lasts until all keyspaces are back, since a saga or a view in one writes to others.
   BackgroundPause background(options.cluster);
   COT_ASSIGN(const RestoreSpec spec, RestoreSpecOf(options, background));
@@ -152,10 +207,16 @@ Result<Json> RestoreData(const BackupOptions& options, AdminSession& session, Op
   std::vector<std::string> by_range;
   for (const BackedUpKeyspace* const from : keyspaces) {
     const std::string& to = options.as.empty() && selected.empty() ? from->name : options.as;
-    if (options.at.empty()) fmt::print(stderr, "{}", UnusedArchiveText(*from));
-    Result<std::string> done =
-        options.at.empty() ? RestoreSelected(spec, session, backup, *from, to)
-                           : RestorePast(spec, session, backup, *from, to, at, options.scratch);
+    if (options.at.empty() && !IsArchiveUsedUp(cut, *from))
+      fmt::print(stderr, "{}", UnusedArchiveText(*from));
+    Result<std::string> done;
+    if (cut.members.contains(from)) {
+      done = RestoreAtCut(spec, session, backup, *from, to, cut, options.scratch);
+    } else {
+      done = options.at.empty()
+                 ? RestoreSelected(spec, session, backup, *from, to)
+                 : RestorePast(spec, session, backup, *from, to, at, options.scratch);
+    }
     // "Not applied" would deny the keyspaces before it.
     if (!done && !restored.items().empty()) done.error().outcome = Outcome::kUnknown;
     if (!done) return std::unexpected(done.error());

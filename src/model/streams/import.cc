@@ -8,6 +8,8 @@
 #include "model/streams/applier.h"
 #include "model/streams/contents.h"
 #include "model/streams/layout.h"
+#include "model/streams/producers.h"
+#include "model/streams/relay_producer.h"
 
 namespace coterie::streams {
 
@@ -49,6 +51,13 @@ Result<Reply> Applier::Run(const ImportCommand& import, Term term) {
       if (head.base < partition.end()) continue;  // it is here already
       partition.set_end(head.base);
       Add(name, partition, Buffer::Copy(row.value), head, term, import.at_ms);
+      // A restored database sends its stored batches again.
+      if (IsRelayProducer(head.producer) && !head.control()) {
+        ProducerRecord producer;
+        Remember(producer, head, head.base);
+        producer.set_seen_ms(import.at_ms);
+        Put(layout::SlotKey(layout::kProducers, partition.slot(), head.producer), producer);
+      }
     } else if (row.space == layout::kPartitions) {
       PartitionRecord extent;
       (void)extent.ParseFromArray(row.value.data(), static_cast<int>(row.value.size()));
