@@ -24,6 +24,7 @@ void EffectBuffer::Add(effects::Effect effect) {
   const std::size_t bytes = effect.ByteSizeLong();
   pending_bytes_ += bytes;
   total_bytes_ += bytes;
+  has_consumed_ = has_consumed_ || effect.has_offset() || effect.has_ack();
   if (destinations_.size() <= kListedDestinationsMax) destinations_.insert(DestinationOf(effect));
   *pending_.add_effects() = std::move(effect);
 }

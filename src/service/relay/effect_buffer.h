@@ -37,6 +37,8 @@ class EffectBuffer {
   /// Random, and constant for the transaction.
   std::uint64_t seed() const { return seed_; }
   bool has_chunks() const { return chunks_ > 0; }
+  /// Whether it has consumed a record or acknowledged a message, also before a rollback.
+  bool has_consumed() const { return has_consumed_; }
   /// Of all that was added, including what was rolled back.
   std::uint64_t total_bytes() const { return total_bytes_; }
   /// "": TakeCommit has given no row.
@@ -55,6 +57,7 @@ class EffectBuffer {
   std::size_t pending_bytes_ = 0;
   std::uint64_t total_bytes_ = 0;
   std::uint64_t chunks_ = 0;
+  bool has_consumed_ = false;
   std::set<std::string> destinations_;
   std::string commit_key_;
 };

@@ -521,6 +521,7 @@ Task<SqlStatus> Work::Commit() {
   COT_CO_TRY(co_await FlushPortions());
   COT_CO_TRY(SettleStorages());
   if (new_version_ != 0) COT_CO_TRY(co_await PrepareSchemaChange());
+  if (effects_ != nullptr) COT_CO_TRY(co_await AdvancePastConsumed());
   if (effects_ != nullptr) COT_CO_TRY(WriteCommitRow());
   // Without writes, too: a transaction that has lost a row lock must be told.
   if (over_ || (transaction_ != nullptr && (has_written_ || has_locked()))) {

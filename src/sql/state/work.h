@@ -469,6 +469,7 @@ class Work : public runtime::ListNode {
   SqlResult<clock::HybridTime> ClockNow();
   SqlStatus WriteEffectChunk();
   SqlStatus WriteCommitRow();
+  runtime::Task<SqlStatus> AdvancePastConsumed();
   void DropUnwrittenEffects();
   runtime::Task<SqlStatus> FlushEffects();
   void WakeRelay();

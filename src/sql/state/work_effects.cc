@@ -52,6 +52,19 @@ SqlStatus Work::WriteCommitRow() {
   return row ? Put(std::move(row->key), std::move(row->value)) : SqlStatus();
 }
 
+// A serializable transaction may commit at the time of its first read, which can precede the
+// transaction that published what it has consumed. A restore to a time between the two would then
+// have the consumer's rows without the publisher's. The other levels commit at the present time.
+Task<SqlStatus> Work::AdvancePastConsumed() {
+  if (isolation_ != txn::Isolation::kSerializable || !effects_->has_consumed())
+    co_return SqlStatus();
+  COT_CO_ASSIGN(node::OpenTransaction* const transaction, Open());
+  COT_CO_ASSIGN(const clock::HybridTime now, ClockNow());
+  const Status moved = co_await transaction->AdvanceTo(now);
+  if (!moved) co_return std::unexpected(ErrorOf(moved.error()));
+  co_return SqlStatus();
+}
+
 void Work::DropUnwrittenEffects() { effects_->DropUnwritten(); }
 
 Task<SqlStatus> Work::FlushEffects() {
