@@ -34,21 +34,24 @@ void StartSagasOn(const node::Reactor& at, const node::LaneBase& base,
 }
 
 void StartViewsOn(const node::Reactor& at, const node::LaneBase& base,
-                  const node::ViewControl& control, node::ReactorShare share) {
+                  const FirstReactorServices& first, node::ReactorShare share) {
+  const node::ViewControl& control = first.views;
   runtime::World& world = at.lane->world();
   const node::Directory& directory = at.shards->directory();
   const auto feeds = std::make_shared<node::KeyspaceFeeds>(world, *at.shards, *control.views.feeds);
   SetFeedFormats(*feeds, world, directory);
   const auto events = std::make_shared<node::EventKeyspaces>(
       node::EventKeyspaces::Host{.world = world, .control = *at.control, .shards = *at.shards});
+  const auto relay = node::NewRelayClient(world, first.relays, directory);
   const auto views = std::make_shared<sql::ViewWorkers>(sql::ViewWorkers::Host{
       .control = control,
-      .views = {&world, &directory, feeds.get(), events.get(), at.streams, at.streams},
+      .views = {&world, &directory, feeds.get(), events.get(), at.streams, at.streams, relay.get()},
       .detector = base.detector,
       .policy = base.policy,
       .share = share});
   at.lane->Keep(feeds);
   at.lane->Keep(events);
+  at.lane->Keep(relay);
   at.lane->Keep(views);
   views->Start();
 }
@@ -73,7 +76,7 @@ void StartSagasAndViews(OpenLanes& lanes, const FirstReactorServices& first) {
     const node::Reactor* const at = &lanes.reactors()[i];
     at->lane->Post([at, base = lanes.bases()[i], first, share = node::ReactorShare{i, count}] {
       StartSagasOn(*at, base, first);
-      StartViewsOn(*at, base, first.views, share);
+      StartViewsOn(*at, base, first, share);
     });
   }
 }

@@ -3,6 +3,7 @@
 #include "net/outgoing.h"
 #include "node/host/per_reactor.h"
 #include "service/feeds/keyspace_feeds.h"
+#include "service/relay/relay_client.h"
 #include "service/saga/sagas.h"
 #include "service/views/building.h"
 
@@ -17,6 +18,7 @@ void SetFeedFormats(node::KeyspaceFeeds& feeds, runtime::World& world,
 /// What the other reactors use of the first. The pointers are followed only there.
 struct FirstReactorServices {
   node::ViewControl views;
+  node::Relays* relays = nullptr;
   net::Outgoing* outgoing = nullptr;
   bool speaks_tls = false;
   node::PerReactor<node::Sagas> sagas;

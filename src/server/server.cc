@@ -35,6 +35,7 @@
 #include "service/feeds/keyspace_feeds.h"
 #include "service/files/file_storage.h"
 #include "service/mesh/control_plane.h"
+#include "service/relay/relay_client.h"
 #include "service/relay/relays.h"
 #include "service/saga/sagas.h"
 #include "service/streams/stream_keyspaces.h"
@@ -96,6 +97,8 @@ struct Server::Parts {
   std::unique_ptr<node::Sagas> sagas;
   std::unique_ptr<node::BatchReplayer> batch_replayer;
   std::unique_ptr<node::KeyspaceFeeds> feeds;
+  std::unique_ptr<node::Relays> relays;
+  std::shared_ptr<node::RelayClient> outbox_relay;
   std::unique_ptr<sql::ViewWorkers> views;
   FirstReactorServices first{};
   std::vector<std::string> former_chunk_directories;
@@ -103,7 +106,6 @@ struct Server::Parts {
   std::unique_ptr<mesh::ControlPlane> mesh;
 
   std::unique_ptr<node::BackupScheduler> backup_scheduler;
-  std::unique_ptr<node::Relays> relays;
   std::unique_ptr<door::Host> offered;  // what the doors stand on
   Doors doors;
   runtime::Scope scope;
@@ -258,8 +260,19 @@ Task<Result<std::unique_ptr<Server>>> Server::Start(runtime::World& world, node:
 
 void Server::Parts::MakeSagasAndViews() {
   const node::Directory& directory = kinds->shards().directory();
-  const node::ViewHost host{&node->world(), &directory,    feeds.get(),
-                            events.get(),   streams.get(), streams.get()};
+  relays = std::make_unique<node::Relays>(
+      relay::Host{.world = &node->world(),
+                  .directory = &directory,
+                  .streams = streams.get(),
+                  .queues = streams.get(),
+                  .events = events.get(),
+                  .key_commands = [this] { return door::KeyCommandsOf(doors.all()); },
+                  .cluster_id = node->cluster_id()},
+      kinds->shards(), node->transport());
+  outbox_relay = node::NewRelayClient(node->world(), relays.get(), directory);
+  first.relays = relays.get();
+  const node::ViewHost host{&node->world(), &directory,    feeds.get(),       events.get(),
+                            streams.get(),  streams.get(), outbox_relay.get()};
   first.views = {host, &node->control(), &node->operators()};
   first.outgoing = outgoing.get();
   first.speaks_tls = credentials != nullptr;
@@ -273,15 +286,6 @@ void Server::Parts::MakeSagasAndViews() {
                                                           .streams = streams.get(),
                                                           .speaks_tls = first.speaks_tls,
                                                           .reactors = first.sagas});
-  relays = std::make_unique<node::Relays>(
-      relay::Host{.world = &node->world(),
-                  .directory = &directory,
-                  .streams = streams.get(),
-                  .queues = streams.get(),
-                  .events = events.get(),
-                  .key_commands = [this] { return door::KeyCommandsOf(offered->doors); },
-                  .cluster_id = node->cluster_id()},
-      kinds->shards(), node->transport());
   views = std::make_unique<sql::ViewWorkers>(
       sql::ViewWorkers::Host{.control = first.views,
                              .views = host,

@@ -8,7 +8,9 @@
 #include "clock/wall_interval.h"
 #include "keyspace/streams.h"
 #include "model/events/names.h"
+#include "model/streams/batch.h"
 #include "model/streams/relay_producer.h"
+#include "model/streams/settings.h"
 #include "node/kind/events.h"
 #include "node/kind/key_commands.h"
 #include "node/kind/queues.h"
@@ -293,6 +295,19 @@ std::string EncodeRecords(const effects::Batch& batch, streams::Writer writer) {
     }
   }
   return streams::MakeBatch(records, writer);
+}
+
+std::size_t BytesBeyond(const effects::Effect& record, std::size_t limit) {
+  if (streams::kBatchHeadBytes + BatchBytesOf(record.record()) <= limit) return 0;
+  effects::Batch alone;
+  *alone.add_effects() = record;
+  const std::size_t bytes = EncodeRecords(alone, {}).size();
+  return bytes > limit ? bytes : 0;
+}
+
+std::size_t BatchLimitOf(const node::Streams& all, const std::string& topic) {
+  const node::StreamInfo* const found = all.Find(topic);
+  return found == nullptr ? SIZE_MAX : streams::LimitsOf(found->settings).batch_bytes_max;
 }
 
 Task<Result<std::vector<effects::Undelivered>>> Deliver(const Host* host,

@@ -10,11 +10,10 @@
 
 #include "base/assert.h"
 #include "clock/wall_interval.h"
-#include "model/streams/settings.h"
-#include "node/kind/streams.h"
 #include "node/route/directory.h"
 #include "resilience/backoff.h"
 #include "service/relay/ack_expiry.h"
+#include "service/relay/delivery.h"
 #include "service/relay/layout.h"
 #include "service/relay/mutants.h"
 
@@ -188,10 +187,7 @@ Task<Status> Relay::Step() {
   const std::vector<FinishedBatch> finished =
       outgoing_ == nullptr ? std::vector<FinishedBatch>() : FinishedForStep(outgoing_->finished());
   COT_CO_TRY(RemoveFinished(*transaction, finished, state));
-  Sealer sealer([this](const std::string& name) {
-    const node::StreamInfo* const topic = host_.streams->Find(name);
-    return topic == nullptr ? SIZE_MAX : streams::LimitsOf(topic->settings).batch_bytes_max;
-  });
+  Sealer sealer([this](const std::string& topic) { return BatchLimitOf(*host_.streams, topic); });
   COT_CO_ASSIGN(TakenCommits taken, co_await TakeCommits(transaction.get(), &sealer, &state));
   if (taken.rows > 0 || !finished.empty() || state.unfinished() != state_.unfinished()) {
     std::uint64_t last_number = state.last_number();

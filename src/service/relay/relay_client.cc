@@ -3,8 +3,10 @@
 #include <chrono>
 #include <utility>
 
+#include "base/prefix_end.h"
 #include "coterie/effects.pb.h"
 #include "node/route/directory.h"
+#include "service/relay/layout.h"
 #include "service/relay/relays.h"
 
 namespace coterie::node {
@@ -70,6 +72,12 @@ Task<Result<bool>> RelayClient::AwaitDelivery(std::string keyspace, std::string 
   for (std::string& one : destinations) wake.add_destinations(std::move(one));
   COT_CO_ASSIGN(const effects::WakeReply reply, co_await Call(std::move(wake), deadline));
   co_return !reply.refused();
+}
+
+Task<Status> RelayClient::AwaitAll(std::string keyspace, Instant deadline) {
+  COT_CO_TRY(
+      co_await AwaitDelivery(std::move(keyspace), PrefixEnd(relay::CommitPrefix()), {}, deadline));
+  co_return Ok();
 }
 
 Task<Result<effects::WakeReply>> RelayClient::Call(effects::Wake wake, Instant deadline) {

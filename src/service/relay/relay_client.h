@@ -44,6 +44,8 @@ class RelayClient {
   runtime::Task<Result<bool>> AwaitDelivery(std::string keyspace, std::string commit_key,
                                             std::vector<std::string> destinations,
                                             Instant deadline);
+  /// The same of all that the keyspace has committed.
+  runtime::Task<Status> AwaitAll(std::string keyspace, Instant deadline);
 
  private:
   struct Backlog {

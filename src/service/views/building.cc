@@ -11,6 +11,7 @@
 #include "keyspace/placement_rules.h"
 #include "node/control/apply_alter.h"
 #include "node/control/needed_keyspace.h"
+#include "service/relay/relay_client.h"
 #include "service/views/rows.h"
 
 namespace coterie::node {
@@ -122,6 +123,16 @@ std::string_view SourceOf(const view::Progress& progress) {
   return std::string_view(progress.position()).substr(0, progress.position().find('-'));
 }
 
+/// An outbox's keyspace has the records that its relay has yet to deliver.
+Task<Status> AwaitPublished(ViewHost host, std::string keyspace, view::Definition::Mode mode,
+                            Instant deadline) {
+  if (mode != view::Definition::OUTBOX || host.relay == nullptr ||
+      !HasFeature(host.directory->map()->active_version, Feature::kSqlEffects)) {
+    co_return Ok();
+  }
+  co_return co_await host.relay->AwaitAll(std::move(keyspace), deadline);
+}
+
 bool IsAsFarAs(const ViewState& next, const ViewState& before) {
   for (int i = 0; i < next.definition.from_size(); ++i) {
     const auto& from = before.definition.from();
@@ -220,7 +231,9 @@ Task<Status> TakePlace(ViewControl host, std::string building, Instant deadline)
     const bool behind = !restored && !IsAsFarAs(next, known);
     if (behind) co_return Fail(ErrorCode::kViewBehind, std::move(building));
     warning = OutboxGapWarning(known);
+    COT_CO_TRY(co_await AwaitPublished(host.views, name, known.definition.mode(), deadline));
   }
+  COT_CO_TRY(co_await AwaitPublished(host.views, building, next.definition.mode(), deadline));
   if (!warning.empty()) host.views.world->log().Warn("view", "{}: {}", name, warning);
   const auto write = [&warning](RangeTransaction& transaction) {
     return WriteAnew(&transaction, warning);

@@ -19,6 +19,7 @@
 namespace coterie::node {
 
 class Queues;
+class RelayClient;
 class Streams;
 
 /// A view as its keyspace keeps it.
@@ -33,8 +34,9 @@ struct ViewHost {
   const Directory* directory;
   Feeds* feeds;
   Events* events;
-  Streams* streams = nullptr;  ///< for outboxes, and views of topics
-  Queues* queues = nullptr;    ///< for views of topics
+  Streams* streams = nullptr;    ///< for outboxes, and views of topics
+  Queues* queues = nullptr;      ///< for views of topics
+  RelayClient* relay = nullptr;  ///< for outboxes
 };
 
 /// Errors: ErrorCode::kNoView; those of a transaction.

@@ -14,13 +14,11 @@
 #include "model/events/ids.h"
 #include "model/events/names.h"
 #include "model/events/prepare.h"
-#include "model/streams/batch.h"
 #include "model/streams/due.h"
 #include "model/streams/priorities.h"
 #include "node/route/directory.h"
 #include "node/route/queue_rules.h"
 #include "service/relay/delivery.h"
-#include "service/relay/sealing.h"
 #include "sql/effects/checks.h"
 #include "sql/effects/functions.h"
 #include "sql/state/rights.h"
@@ -112,11 +110,8 @@ SqlStatus CheckTopicAccepts(const node::StreamInfo& topic, const effects::Effect
     if (record.value().size() > most)
       return too_large(record.value().size(), "queue.message.bytes", most);
   }
-  if (streams::kBatchHeadBytes + relay::BatchBytesOf(record) <= limits.batch_bytes_max) return {};
-  effects::Batch alone;
-  *alone.add_effects() = effect;
-  const std::size_t bytes = relay::EncodeRecords(alone, {}).size();
-  if (bytes <= limits.batch_bytes_max) return {};
+  const std::size_t bytes = relay::BytesBeyond(effect, limits.batch_bytes_max);
+  if (bytes == 0) return {};
   return too_large(bytes, "max.message.bytes", limits.batch_bytes_max);
 }
 

@@ -3,13 +3,16 @@
 #include <fmt/format.h>
 
 #include <algorithm>
-#include <deque>
-#include <map>
 #include <utility>
 
+#include "base/feature.h"
 #include "clock/wall_interval.h"
 #include "model/streams/records.h"
 #include "node/kind/streams.h"
+#include "service/relay/delivery.h"
+#include "service/relay/layout.h"
+#include "service/relay/relay_client.h"
+#include "service/relay/sealing.h"
 #include "sql/types/type.h"
 
 namespace coterie::sql {
@@ -21,7 +24,6 @@ namespace {
 constexpr std::string_view kRoute = "aggregatetype", kKey = "aggregateid", kValue = "payload";
 constexpr std::string_view kStreams = "outbox.event.";
 constexpr Duration kWithin = 10s;
-constexpr std::size_t kBatchBytes = 64u << 10;
 constexpr std::size_t kRowsOfTurn = 200;
 
 /// The records of some rows.
@@ -31,14 +33,13 @@ class Letters {
       : host_(host), query_(query), progress_(progress) {}
 
   Task<Status> Add(const RowChange* change);
-  Task<Status> Send();
+  bool empty() const { return effects_.empty(); }
+  Status CheckSizes() const;
+  bool FitRelay() const;
+  std::vector<relay::EffectBuffer::Row> ToRelayRows();
+  Task<Status> AppendDirectly();
 
  private:
-  struct Batch {
-    std::vector<streams::NewRecord> records{};
-    std::size_t bytes = 0;
-  };
-
   /// Errors besides: kInvalidArgument, no stream can have that name.
   Task<Result<std::uint32_t>> PartitionsOf(std::string stream);
   void LeaveOut(std::string why) {
@@ -49,8 +50,7 @@ class Letters {
   const node::ViewHost host_;
   ViewQuery& query_;
   view::Progress& progress_;
-  std::deque<std::string> texts_;  // that the records refer to
-  std::map<node::StreamPartition, std::vector<Batch>> batches_;
+  std::vector<effects::Effect> effects_;
 };
 
 Task<Result<std::uint32_t>> Letters::PartitionsOf(std::string stream) {
@@ -74,23 +74,24 @@ Task<Status> Letters::Add(const RowChange* change) {
         fmt::format("{}: {} {}", change->key, computed.error().state, computed.error().message));
     co_return Ok();
   }
-  streams::NewRecord record{.time_ms =
-                                static_cast<std::int64_t>(clock::MiddleMs(host_.world->DateNow()))};
+  effects::Effect effect;
+  effects::Record& record = *effect.mutable_record();
+  record.set_time_ms(static_cast<std::int64_t>(clock::MiddleMs(host_.world->DateNow())));
   std::string stream(kStreams);
-  std::size_t bytes = 0;
   for (std::size_t i = 0; i < values.size(); ++i) {
     if (values[i].is_null()) continue;
     const Column& column = select.columns[i];
-    const std::string& text = texts_.emplace_back(ToText(column.type, values[i], {}));
-    bytes += column.name.size() + text.size();
+    std::string text = ToText(column.type, values[i], {});
     if (column.name == kRoute) {
       stream += text;
     } else if (column.name == kKey) {
-      record.key = text;
+      record.set_key(std::move(text));
     } else if (column.name == kValue) {
-      record.value = text;
+      record.set_value(std::move(text));
     } else {
-      record.headers.emplace_back(column.name, text);
+      effects::Header& header = *record.add_headers();
+      header.set_name(column.name);
+      header.set_value(std::move(text));
     }
   }
   const auto partitions = co_await PartitionsOf(stream);
@@ -99,24 +100,61 @@ Task<Status> Letters::Add(const RowChange* change) {
     co_return Ok();
   }
   COT_CO_TRY(partitions);
-  const std::uint32_t number = streams::HashOfKey(record.key.value_or("")) % *partitions;
-  std::vector<Batch>& batches = batches_[{std::move(stream), number}];
-  if (batches.empty() || batches.back().bytes + bytes > kBatchBytes) batches.emplace_back();
-  batches.back().records.push_back(std::move(record));
-  batches.back().bytes += bytes;
+  record.set_partition(streams::HashOfKey(record.key()) % *partitions);
+  record.set_topic(stream);
+  effects_.push_back(std::move(effect));
   co_return Ok();
 }
 
-Task<Status> Letters::Send() {
-  for (const auto& [partition, batches] : batches_) {
-    for (const Batch& batch : batches) {
-      const auto appended = co_await host_.streams->Append(
-          partition, streams::MakeBatch(batch.records), host_.world->Now() + kWithin);
-      if (appended) continue;
-      co_return Fail(appended.error().code == ErrorCode::kTooLarge ? ErrorCode::kBadBatch
-                                                                   : appended.error().code,
-                     partition.stream + ": " + appended.error().message);
-    }
+// The relay would list a record that is too large as undelivered. An outbox instead waits until the
+// topic's limit is raised, which keeps the order.
+Status Letters::CheckSizes() const {
+  for (const effects::Effect& effect : effects_) {
+    const std::string& topic = effect.record().topic();
+    const std::size_t limit = relay::BatchLimitOf(*host_.streams, topic);
+    const std::size_t bytes = relay::BytesBeyond(effect, limit);
+    if (bytes == 0) continue;
+    return Fail(
+        ErrorCode::kBadBatch,
+        fmt::format("{}: a batch of {} bytes; max.message.bytes allows {}", topic, bytes, limit));
+  }
+  return Ok();
+}
+
+bool Letters::FitRelay() const {
+  return std::ranges::all_of(effects_, [](const effects::Effect& one) {
+    return one.ByteSizeLong() <= relay::kEffectBytesMax;
+  });
+}
+
+// The relay has delivered all earlier steps, so the time of the commit row orders nothing.
+std::vector<relay::EffectBuffer::Row> Letters::ToRelayRows() {
+  const clock::HybridTime now = clock::MakeHybridTime(clock::MiddleMs(host_.world->DateNow()), 0);
+  relay::EffectBuffer buffer(host_.world->random(), now);
+  std::vector<relay::EffectBuffer::Row> rows;
+  for (effects::Effect& effect : effects_) {
+    buffer.Add(std::move(effect));
+    if (auto chunk = buffer.is_full() ? buffer.TakeChunk() : std::nullopt)
+      rows.push_back(std::move(*chunk));
+  }
+  if (auto commit = buffer.TakeCommit(now)) rows.push_back(std::move(*commit));
+  return rows;
+}
+
+Task<Status> Letters::AppendDirectly() {
+  relay::Sealer sealer(
+      [this](const std::string& topic) { return relay::BatchLimitOf(*host_.streams, topic); });
+  for (effects::Effect& effect : effects_) sealer.Add(std::move(effect));
+  std::uint64_t number = 0;
+  for (const relay::SealedBatch& sealed : sealer.Finish(0, 0, &number)) {
+    const effects::Record& first = sealed.batch.effects(0).record();
+    node::StreamPartition partition{.stream = first.topic(), .number = first.partition()};
+    const auto appended = co_await host_.streams->Append(
+        std::move(partition), relay::EncodeRecords(sealed.batch, {}), host_.world->Now() + kWithin);
+    if (appended) continue;
+    co_return Fail(appended.error().code == ErrorCode::kTooLarge ? ErrorCode::kBadBatch
+                                                                 : appended.error().code,
+                   first.topic() + ": " + appended.error().message);
   }
   co_return Ok();
 }
@@ -135,15 +173,24 @@ Status CheckOutbox(const ViewSelect& select) {
               "or joins; what else it gives are headers.");
 }
 
-Task<Status> Publish(node::ViewHost host, ViewQuery* query, std::span<const RowChange> changes,
-                     view::Progress* progress) {
+Task<Result<std::vector<relay::EffectBuffer::Row>>> Publish(node::ViewHost host,
+                                                            std::string keyspace, ViewQuery* query,
+                                                            std::span<const RowChange> changes,
+                                                            view::Progress* progress) {
   Letters letters(host, *query, *progress);
   for (std::size_t i = 0; i < changes.size(); ++i) {
     if (changes[i].after && !changes[i].before) COT_CO_TRY(co_await letters.Add(&changes[i]));
     if (i % kRowsOfTurn == kRowsOfTurn - 1) co_await query->Rest();
   }
-  Status sent = co_await letters.Send();
-  co_return sent;
+  COT_CO_TRY(letters.CheckSizes());
+  if (!letters.empty() && host.relay != nullptr &&
+      HasFeature(host.directory->map()->active_version, Feature::kSqlEffects)) {
+    // While a topic is down, the rows wait in their source.
+    COT_CO_TRY(co_await host.relay->AwaitAll(std::move(keyspace), host.world->Now() + kWithin));
+    if (letters.FitRelay()) co_return letters.ToRelayRows();
+  }
+  COT_CO_TRY(co_await letters.AppendDirectly());
+  co_return std::vector<relay::EffectBuffer::Row>();
 }
 
 }  // namespace coterie::sql

@@ -1,7 +1,10 @@
 #pragma once
 
 #include <span>
+#include <string>
+#include <vector>
 
+#include "service/relay/effect_buffer.h"
 #include "service/views/views.h"
 #include "sql/views/query.h"
 #include "sql/views/source.h"
@@ -12,12 +15,16 @@ namespace coterie::sql {
 /// aggregateid, payload. Error kInvalidArgument.
 Status CheckOutbox(const ViewSelect& select);
 
-/// Appends each row that came to the stream outbox.event.<aggregatetype>, which is made if it is
-/// not there: under the key aggregateid, with the payload as its value, and other columns as
-/// headers. In their order; some may be there after an error. Rows that no stream would ever take
-/// are counted in `*progress`. Requires: CheckOutbox. Errors: those of node::Streams;
-/// ErrorCode::kBadBatch also for a record that is larger than its stream allows.
-runtime::Task<Status> Publish(node::ViewHost host, ViewQuery* query,
-                              std::span<const RowChange> changes, view::Progress* progress);
+/// The rows that the view's step must write, so that the relay of `keyspace` publishes each
+/// inserted row once. It goes to the topic outbox.event.<aggregatetype>, which is created if need
+/// be: with the key aggregateid, the payload as its value, and the other columns as headers. Rows
+/// that no topic would ever accept are counted in `*progress`.
+///
+/// Before format version 12, or if a record exceeds the relay's limit, it appends the records
+/// itself, and some may be there after an error. Requires: CheckOutbox. Errors: those of
+/// node::Streams; kBadBatch also for a record that is larger than its topic allows.
+runtime::Task<Result<std::vector<relay::EffectBuffer::Row>>> Publish(
+    node::ViewHost host, std::string keyspace, ViewQuery* query, std::span<const RowChange> changes,
+    view::Progress* progress);
 
 }  // namespace coterie::sql

@@ -10,6 +10,7 @@
 #include "base/knob.h"
 #include "node/host/per_reactor.h"
 #include "resilience/backoff.h"
+#include "service/relay/relay_client.h"
 #include "service/views/rows.h"
 #include "sql/mutants.h"
 #include "sql/views/define.h"
@@ -50,6 +51,7 @@ struct Step {
   std::string before;  // as that was
   std::string after;
   const Joining* joining = nullptr;
+  std::span<const relay::EffectBuffer::Row> effects{};  // of an outbox
 };
 
 /// A view's groups in its own keyspace.
@@ -88,6 +90,8 @@ Task<Status> WriteStep(RangeTransaction* transaction, const Step* step, Folding*
   if (stored != step->before) co_return Fail(ErrorCode::kStaleEpoch, "another node was faster");
   if (folding != nullptr) COT_CO_TRY(WriteRows(*transaction, *folding));
   if (step->joining != nullptr) COT_CO_TRY(step->joining->Write(*transaction));
+  if (!step->effects.empty()) transaction->AllowLargeValues();
+  for (const auto& [key, value] : step->effects) COT_CO_TRY(transaction->Put(key, value));
   co_return transaction->Put(step->key, step->after);
 }
 
@@ -381,10 +385,12 @@ Task<Status> ViewWorker::Take(std::size_t source, ViewQuery* query, const Batch*
   }
   Joining* const joins = joining ? &*joining : nullptr;
   const auto changes = std::span(batch->changes).first(cut->count);
-  auto taken = view_.definition.mode() == view::Definition::OUTBOX
-                   ? Publish(host_, query, changes, &after)
-                   : FoldIn(batch, cut, joins, &folding, &after);
-  COT_CO_TRY(co_await std::move(taken));
+  std::vector<relay::EffectBuffer::Row> effects;
+  if (view_.definition.mode() == view::Definition::OUTBOX) {
+    COT_CO_ASSIGN(effects, co_await Publish(host_, keyspace_, query, changes, &after));
+  } else {
+    COT_CO_TRY(co_await FoldIn(batch, cut, joins, &folding, &after));
+  }
   after.set_position(cut->next);
   after.set_at(cut->at);
   after.set_built(progress.built() || cut->all);
@@ -393,7 +399,8 @@ Task<Status> ViewWorker::Take(std::size_t source, ViewQuery* query, const Batch*
   const Step step{.key = node::view_rows::Progress(source),
                   .before = progress.SerializeAsString(),
                   .after = after.SerializeAsString(),
-                  .joining = joins};
+                  .joining = joins,
+                  .effects = effects};
   if (COT_SQL_MUTANT(kPositionApart)) {
     const Step nowhere{.key = step.key, .before = step.before, .after = step.before};
     const auto write = [&](RangeTransaction& t) { return WriteStep(&t, &nowhere, &folding); };
@@ -403,6 +410,7 @@ Task<Status> ViewWorker::Take(std::size_t source, ViewQuery* query, const Batch*
   Folding* const first = COT_SQL_MUTANT(kPositionApart) ? nullptr : &folding;
   const auto write = [&](RangeTransaction& t) { return WriteStep(&t, &step, first); };
   COT_CO_TRY(co_await Write(write));
+  if (!effects.empty()) host_.relay->NoteCommit(keyspace_, 0);
   progress = std::move(after);
   if (view_.definition.from_size() == 1) {
     if (extents_.size() > kExtentsMax) extents_.clear();
