@@ -112,6 +112,18 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "The archive of backup schedule {{ $labels.subject }} lacks recent writes."
+      - alert: CoterieDeliveryBacklog
+        expr: count by (job, subject) (coterie_condition{name="delivery_backlog"})
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "Records or events of database {{ $labels.subject }} are waiting for their destination."
+      - alert: CoterieUndeliveredEffects
+        expr: count by (job, subject) (coterie_condition{name="undelivered"})
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "A destination has refused records or events of database {{ $labels.subject }}."
       - alert: CoterieDamageFound
         expr: coterie_recent_rebuilds > 0 or coterie_condition{name="replicas_differ"} == 1
         for: 1m

@@ -68,6 +68,8 @@ tests:
       - {series: 'coterie_condition{job="c",instance="n1",name="backup_failed",subject="brief"}', values: _ _ 1 1 stale}
       - {series: 'coterie_condition{job="c",instance="n1",name="backup_overdue",subject="weekly"}', values: 1x6}
       - {series: 'coterie_condition{job="c",instance="n1",name="archive_stalled",subject="nightly"}', values: 1x6}
+      - {series: 'coterie_condition{job="c",instance="n1",name="delivery_backlog",subject="shop"}', values: 1x6}
+      - {series: 'coterie_condition{job="c",instance="n2",name="undelivered",subject="shop"}', values: 1x6}
     promql_expr_test:
       - expr: count by (alertname, subject) (ALERTS{alertstate="firing"})
         eval_time: 15m
@@ -75,6 +77,8 @@ tests:
           - {labels: '{alertname="CoterieBackupScheduleFailing",subject="nightly"}', value: 1}
           - {labels: '{alertname="CoterieBackupScheduleOverdue",subject="weekly"}', value: 1}
           - {labels: '{alertname="CoterieArchiveStalled",subject="nightly"}', value: 1}
+          - {labels: '{alertname="CoterieDeliveryBacklog",subject="shop"}', value: 1}
+          - {labels: '{alertname="CoterieUndeliveredEffects",subject="shop"}', value: 1}
 
   # The other alerts. Node n1 is unwell in each way, and n2 stays just below each threshold.
   - interval: 1m
