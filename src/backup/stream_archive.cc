@@ -204,7 +204,7 @@ Status LateBatchFilter::Take(const BackupRecord& record) {
   const bool is_batch = row && row->row.space == streams::layout::kBatches;
   const auto head = is_batch ? streams::ReadHead(row->row.value) : std::nullopt;
   const auto last = head ? cut_.last_numbers.find(head->producer) : cut_.last_numbers.end();
-  if (last == cut_.last_numbers.end() ||
+  if (last == cut_.last_numbers.end() || head->control() ||
       streams::RelayBatchNumber(head->producer_epoch, head->sequence) <= last->second)
     return sink_(record);
   const auto consumed = cut_.consumed.find({std::string(row->stream), row->number});
