@@ -184,19 +184,20 @@ class PipelineChecker {
 
   /// The places of a record in the orders that its transaction took part in. One that only read a
   /// counter has an odd rank: it follows the writers up to there, but may also follow later ones.
-  std::vector<std::pair<std::string, std::int64_t>> RanksOf(const Write& write) const {
+  /// Of a transaction's several actions in one order, the first decides.
+  std::map<std::string, std::int64_t> RanksOf(const Write& write) const {
     const auto doubled = [](std::int64_t number) {
       return 2 * std::clamp<std::int64_t>(number, 0, INT64_MAX / 2);
     };
     const Call& call = trace_[write.call];
-    std::vector<std::pair<std::string, std::int64_t>> ranks{
+    std::map<std::string, std::int64_t> ranks{
         {fmt::format("the session of client {}", call.process), doubled(*write.action->value)}};
     for (const Action* const action : ActionsInEffect(call)) {
       if (action->f == kPipelineIncrement || action->f == kPipelineObserve) {
-        ranks.emplace_back(action->key, doubled(action->position.value_or(0)) +
-                                            (action->f == kPipelineObserve ? 1 : 0));
+        ranks.emplace(action->key, doubled(action->position.value_or(0)) +
+                                       (action->f == kPipelineObserve ? 1 : 0));
       } else if (const auto offsets = ConsumedOffsets(*action); !offsets.empty()) {
-        ranks.emplace_back("the offsets of " + action->key, doubled(offsets.front()));
+        ranks.emplace("the consumption of " + action->key, doubled(offsets.front()));
       }
     }
     return ranks;

@@ -137,6 +137,13 @@ TEST(CheckPipeline, OneCommittedTransactionConsumesEachInput) {
     return PipelineVerdict([&](Trace& trace) { trace[call].actions[0] = action; });
   };
   EXPECT_EQ(consumed(kSecond, {"claim", "in", 1, 1}), "ok");
+  EXPECT_EQ(PipelineVerdict([](Trace& trace) {
+              trace[kFirst].actions.erase(trace[kFirst].actions.begin());
+              trace[kSecond].actions.insert(trace[kSecond].actions.begin(), Consuming({1}, {0}));
+              trace[kFirst].process = trace[kSecond].process;
+            }),
+            "ok")
+      << "two statements of one transaction consume";
   EXPECT_EQ(consumed(kSecond, Consuming({}, {})), "lost");
   EXPECT_EQ(consumed(kSecond, Consuming({1, 2}, {0, 1})), "duplicate");
   EXPECT_EQ(consumed(kSecond, Consuming({1}, {1})), "phantom");
