@@ -179,6 +179,7 @@ TEST(ScenarioMutant, NoSessionIsKilled) {
     node::active_route_mutant = planted ? RouteMutant::kNoSession : RouteMutant::kNone;
     std::size_t problems = 0;
     for (std::uint64_t seed = 1; seed <= 10; ++seed) problems += RunSession(seed).size();
+    problems += RunReadAtLaggingReplica(1).size();
     EXPECT_EQ(problems > 0, planted);
   }
   node::active_route_mutant = RouteMutant::kNone;

@@ -150,6 +150,32 @@ std::vector<std::string> RunSession(std::uint64_t seed) {
   return problems;
 }
 
+std::vector<std::string> RunReadAtLaggingReplica(std::uint64_t seed) {
+  Run run(seed);
+  if (!run.Begin()) return {"the cluster does not serve"};
+  std::vector<std::string> problems;
+  for (std::uint64_t i = 0; i < kKeys; ++i) {
+    // The write goes to one of them, and the scenario does not know which.
+    for (std::uint32_t node = 0; node < kNodes; ++node) {
+      if (node == run.at) continue;
+      for (std::uint32_t to = 0; to < kNodes; ++to) {
+        if (to != node && to != run.at) run.sim.Cut(run.cluster->node(node), run.cluster->node(to));
+      }
+      const std::string value = std::to_string(node + 1);
+      const bool written = run.Ask({"SET", KeyOf(i), value}).kind == RedisReply::Kind::kSimple;
+      run.sim.Spawn(HoldBack(&run, node));
+      const RedisReply reply = run.Ask({"GET", KeyOf(i)});
+      if (!written || reply.text != value) {
+        problems.push_back(fmt::format("seed {}: {} is \"{}\" after a write of {}{}", seed, KeyOf(i),
+                                       reply.text, value, written ? "" : " that failed"));
+      }
+      run.sim.HealAll();
+      run.sim.RunFor(2s);
+    }
+  }
+  return problems;
+}
+
 std::vector<std::string> RunSilentNode(std::uint64_t seed) {
   Run run(seed);
   if (!run.Begin()) return {"the cluster does not serve"};

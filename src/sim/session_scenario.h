@@ -11,6 +11,10 @@ namespace coterie::sim {
 /// read that showed less than the same client had written or was shown before.
 std::vector<std::string> RunSession(std::uint64_t seed);
 
+/// A node forwards to the replica that responded last, so a read rarely reaches one that lacks the
+/// session's write. Here each write stays at its replica, which then stalls during the read.
+std::vector<std::string> RunReadAtLaggingReplica(std::uint64_t seed);
+
 /// The same cluster; one node stops for long. Tells which commands of the client of another were
 /// not answered within three seconds.
 std::vector<std::string> RunSilentNode(std::uint64_t seed);

@@ -15,6 +15,11 @@ TEST(Session, ReadsYourWrites) {
   for (std::uint64_t seed = 1; seed <= 40; ++seed) ExpectNone(RunSession(seed));
 }
 
+// The same holds if the replica that has the write stalls, and the read goes to another.
+TEST(Session, ALaggingReplicaWaitsForTheWrite) {
+  for (std::uint64_t seed = 1; seed <= 3; ++seed) ExpectNone(RunReadAtLaggingReplica(seed));
+}
+
 // A write that was passed on to a node that has stopped is not waited for until its deadline.
 TEST(Session, SilentNodesAreNotWaitedFor) {
   for (std::uint64_t seed = 1; seed <= 10; ++seed) ExpectNone(RunSilentNode(seed));

@@ -8,6 +8,7 @@
 
 #include "model/kv/test_support.h"
 #include "model/streams/records.h"
+#include "model/streams/relay_producer.h"
 
 namespace coterie::streams {
 namespace {
@@ -137,6 +138,31 @@ TEST_F(StreamsStore, RemovedBytesNeverShrink) {
   Trim(1);
   EXPECT_GE(store_.removed_bytes(), removed);
   EXPECT_LT(store_.removed_bytes(), 10 * (301u << 10));
+}
+
+// A relay's batch is stored only if its number is above all earlier ones, however far back a
+// repeated one lies. Its producer outlasts any silence.
+TEST_F(StreamsStore, ARelaysBatchIsStoredOnce) {
+  const auto end_after = [this](std::int64_t producer, std::uint64_t number) {
+    const NewRecord record{.value = "v"};
+    Request request = About();
+    request.mutable_append()->set_batch(MakeBatch({&record, 1}, RelayWriter(producer, number)));
+    EXPECT_EQ(Do(request).error(), 0U);
+    return store_.state().partitions.begin()->second.end();
+  };
+  const std::int64_t relay = RelayProducerOf(UINT64_MAX);
+  std::int64_t end = 0;
+  for (std::uint64_t number = 3; number < 1ULL << 46; number *= 5)
+    EXPECT_EQ(end_after(relay, number), ++end);
+  Restart();
+  for (std::uint64_t number = 3; number < 1ULL << 46; number *= 5)
+    EXPECT_EQ(end_after(relay, number), end);
+  EXPECT_EQ(end_after(RelayProducerOf(0), 3), ++end);
+  EXPECT_EQ(end_after(7, 0), ++end);
+  std::int64_t after = -1;
+  const auto silent =
+      store_.SilentProducers(store_.state().partitions.begin()->second, UINT64_MAX, after);
+  EXPECT_EQ(silent.value_or(std::vector<std::int64_t>()), std::vector<std::int64_t>{7});
 }
 
 }  // namespace
