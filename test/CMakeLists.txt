@@ -236,7 +236,7 @@ foreach(group types queries definitions routines names extensions)
   coterie_cluster_test(sql_regress_${group}_long protocols/postgres/sql_regress.py ARGS ${group} PACKAGES postgres_source TIMEOUT 3600)
 endforeach()
 
-coterie_packages(kafka_clients USERS "^e2e_(kafka|sqs|defaults|traces)")
+coterie_packages(kafka_clients USERS "^e2e_(kafka|sqs|sql_messaging|defaults|traces)")
 coterie_packages(kurrent_clients USERS "^e2e_(events|operation_grants|production)")
 coterie_packages(postgres_software USERS "^e2e_postgres_software")
 coterie_packages(redis_software USERS "^e2e_(redis_software|redis_large|defaults)")

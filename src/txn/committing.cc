@@ -262,6 +262,8 @@ Transaction::Job Transaction::CommitJob(bool proven) const {
   commit.set_at(commit_at_);
   commit.set_proven(proven);
   if (options_.coordinator == 0 || COT_TXN_MUTANT(kLoseIntents)) return job;
+  // A prepared transaction's first keys may precede its anchor, and so lie in another shard.
+  if (!writes_.empty() && writes_.all().begin()->first < owner_.anchor()) return job;
   const std::string end = routes_.EndOf(owner_.anchor());
   std::size_t bytes = 0;
   for (const auto& [key, value] : writes_.all()) {

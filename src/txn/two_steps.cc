@@ -65,7 +65,7 @@ void Transaction::CommitPrepared(const std::string& anchor, const std::vector<st
   for (const std::string& key : keys) (void)writes_.Set(key, {});  // where intents are
   commit_at_ = std::max(at_, now.value);
   stage_ = Stage::kFinding;
-  place_from_ = anchor;
+  place_from_.clear();
   FindPrepared();
 }
 
@@ -74,12 +74,17 @@ void Transaction::FindPrepared() {
   const Writes::Map& all = writes_.all();
   for (auto at = all.upper_bound(place_from_);
        at != all.end() && needed_ < options_.sizes.pieces;) {
+    if (at->first == owner_.anchor()) {
+      ++at;
+      continue;
+    }
     const std::string end = routes_.EndOf(at->first);
     Job job{.shard = routes_.ShardOf(at->first)};
     Prove& prove = *job.request.mutable_prove();
     *prove.mutable_id() = id_;
     prove.set_at(commit_at_);
     for (; at != all.end() && (end.empty() || at->first < end); ++at) {
+      if (at->first == owner_.anchor()) break;
       if (prove.keys_size() == static_cast<int>(options_.sizes.piece_keys)) break;
       prove.add_keys(at->first);
     }

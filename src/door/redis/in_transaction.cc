@@ -45,7 +45,8 @@ Result<const Command*> Admit(const node::KeyCommands::Asked& asked, bool alone) 
   const bool served = (command->kinds & kKv) != 0 && (command->flags & (kRead | kWrite)) != 0 &&
                       command->group != "scripting" && keys && !keys->empty() &&
                       !ordered::AsksToWait(*command, asked.words);
-  if (!served && !(alone && command->name == "scan")) {
+  const bool is_own_script = command->name == "eval" && asked.rights == nullptr;
+  if (!served && !(alone && (command->name == "scan" || is_own_script))) {
     return Fail(ErrorCode::kUnimplemented,
                 fmt::format("'{}' is no command on keys that can be a part of a transaction",
                             command->name));

@@ -28,6 +28,8 @@ namespace {
 constexpr Duration kDeliveryTimeout = 5s;
 constexpr std::size_t kStreamsOfAppendMax = 100;
 constexpr std::size_t kInvalidationsAtOnce = 64;
+constexpr const char* kInvalidationScript =
+    "#!lua flags=allow-oom\nredis.call('SET', KEYS[1], '') return redis.call('DEL', KEYS[1])";
 
 /// One attempt at a batch.
 class DeliveryAttempt {
@@ -262,9 +264,10 @@ Task<void> DeliveryAttempt::InvalidateOne(const effects::Effect* effect, Status*
     return !result && (result.error().code == ErrorCode::kInvalidArgument ||
                        result.error().code == ErrorCode::kUnimplemented);
   };
-  // Unlike DEL, an expired value also aborts a client that watches the absent key to fill it.
+  // Unlike DEL alone, this also aborts a client that watches the absent key to fill it. A keyspace
+  // that has no scripts has no WATCH either.
   node::KeyCommands::Asked command{.keyspace = one.keyspace(),
-                                   .words = {"SET", one.key(), "", "PXAT", "1"}};
+                                   .words = {"EVAL", kInvalidationScript, "1", one.key()}};
   auto done = co_await host_.key_commands()->RunIn(nullptr, command);
   if (is_refusal(done) || (!done && (done.error().code == ErrorCode::kQuota ||
                                      done.error().code == ErrorCode::kDiskFull))) {

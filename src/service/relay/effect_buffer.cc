@@ -34,22 +34,21 @@ bool EffectBuffer::is_full() const { return pending_bytes_ >= kEffectChunkBytes.
 std::optional<EffectBuffer::Row> EffectBuffer::TakeChunk() {
   if (pending_.effects().empty()) return std::nullopt;
   Row row{.key = ChunkKey(id_, chunks_++), .value = pending_.SerializeAsString()};
-  DropUnwritten();
+  pending_ = {};
+  pending_bytes_ = 0;
   return row;
 }
 
 void EffectBuffer::DropUnwritten() {
   pending_ = {};
-  pending_bytes_ = 0;
+  total_bytes_ -= std::exchange(pending_bytes_, 0);
 }
 
 std::optional<EffectBuffer::Row> EffectBuffer::TakeCommit(clock::HybridTime now) {
   if (pending_.effects().empty() && !has_chunks()) return std::nullopt;
   if (has_chunks()) pending_.set_chunks(id_);
   commit_key_ = CommitKey(COT_RELAY_MUTANT(kOrdersByCall) ? began_ : now, id_);
-  Row row{.key = commit_key_, .value = pending_.SerializeAsString()};
-  DropUnwritten();
-  return row;
+  return Row{.key = commit_key_, .value = pending_.SerializeAsString()};
 }
 
 std::vector<std::string> EffectBuffer::destinations() const {

@@ -25,7 +25,8 @@ constexpr std::size_t kLoadingQueuesMax = 32;
 /// Delivery waits for steps beyond this many finished batches.
 constexpr std::size_t kFinishedBatchesMax = 4096;
 constexpr Duration kBatchLoadTimeout = 10s;
-constexpr Duration kRefusalMemory = 15s;
+/// Longer than a commit waits for its delivery.
+constexpr std::uint64_t kRefusalMemoryMs = 60'000;
 }  // namespace
 
 Outgoing::Outgoing(const Host& host, std::string keyspace, runtime::Job& job,
@@ -36,6 +37,7 @@ Outgoing::Outgoing(const Host& host, std::string keyspace, runtime::Job& job,
       changed_(changed),
       ready_memory_(host.world->memory().Charge(runtime::MemoryConsumer::kBackground)),
       loads_(host.world->executor(), kLoadingQueuesMax),
+      retries_(host.world->executor(), kLoadingQueuesMax),
       forgotten_(host.world->executor()) {}
 
 void Outgoing::Offer(SealedBatch batch) {
@@ -72,9 +74,10 @@ bool Outgoing::HasFinished(std::span<const std::string> destinations, std::uint6
   });
 }
 
-bool Outgoing::HasLatelyRefused(std::span<const std::string> destinations) const {
-  return std::ranges::any_of(refused_at_, [&](const auto& one) {
-    return one.second + kRefusalMemory > host_.world->Now() &&
+bool Outgoing::HasRefusedSince(std::span<const std::string> destinations,
+                               std::uint64_t sealed_ms) const {
+  return std::ranges::any_of(refused_ms_, [&](const auto& one) {
+    return one.second >= sealed_ms &&
            (destinations.empty() || std::ranges::count(destinations, one.first) > 0);
   });
 }
@@ -120,7 +123,8 @@ Task<void> Outgoing::Drain(std::string destination, Queue* queue) {
 Task<Status> Outgoing::DeliverSome(const std::string* destination, Queue* queue) {
   runtime::Semaphore::Permit permit(nullptr, {0});
   if (queue->ready.empty()) {
-    permit = co_await loads_.Acquire(1);
+    runtime::Semaphore& permits = queue->failure.since == Instant::max() ? loads_ : retries_;
+    permit = co_await permits.Acquire(1);
     COT_CO_TRY(co_await Load(destination, queue));
   }
   while (!queue->ready.empty()) COT_CO_TRY(co_await DeliverFirst(queue));
@@ -159,10 +163,11 @@ Task<Status> Outgoing::DeliverFirst(Queue* queue) {
                        .refused = std::move(refused)});
   changed_.NotifyAll();
   if (was_refused) {
-    const Instant now = host_.world->Now();
-    std::erase_if(refused_at_,
-                  [now](const auto& one) { return one.second + kRefusalMemory < now; });
-    refused_at_[batch.destination] = now;
+    const std::uint64_t sealed_ms = batch.batch.sealed_ms();
+    std::erase_if(refused_ms_, [sealed_ms](const auto& one) {
+      return one.second + kRefusalMemoryMs < sealed_ms;
+    });
+    refused_ms_[batch.destination] = sealed_ms;
     // Once a later batch has arrived, another attempt at this one would pass for a duplicate.
     const std::uint64_t position = removed_ + finished_.size();
     while (removed_ < position) co_await forgotten_.Wait();

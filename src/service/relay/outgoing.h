@@ -39,8 +39,8 @@ class Outgoing {
   void ForgetFinished(std::size_t count);
   /// Whether all batches up to that number are finished for these destinations; none: for all.
   bool HasFinished(std::span<const std::string> destinations, std::uint64_t number) const;
-  /// Whether one of them has refused an effect within the last seconds.
-  bool HasLatelyRefused(std::span<const std::string> destinations) const;
+  /// Whether one of them has lately refused an effect that was sealed at that time or later.
+  bool HasRefusedSince(std::span<const std::string> destinations, std::uint64_t sealed_ms) const;
 
   struct Failure {
     Instant since = Instant::max();  ///< max: no destination fails
@@ -71,10 +71,11 @@ class Outgoing {
   runtime::Notification& changed_;
   std::map<std::string, Queue> queues_;  // of the destinations that have unfinished batches
   std::vector<FinishedBatch> finished_;
-  std::uint64_t removed_ = 0;                  // how many finished batches steps have removed
-  std::map<std::string, Instant> refused_at_;  // by destination
+  std::uint64_t removed_ = 0;                        // how many finished batches steps have removed
+  std::map<std::string, std::uint64_t> refused_ms_;  // by destination: Batch.sealed_ms
   runtime::MemoryCharge ready_memory_;
   runtime::Semaphore loads_;
+  runtime::Semaphore retries_;  // the same for failing queues, which must not hold up the others
   runtime::Notification forgotten_;
   runtime::Scope scope_;
 };

@@ -9,7 +9,6 @@
 #include <vector>
 
 #include "base/assert.h"
-#include "clock/wall_interval.h"
 #include "node/route/directory.h"
 #include "resilience/backoff.h"
 #include "service/relay/ack_expiry.h"
@@ -94,7 +93,10 @@ Task<Result<effects::WakeReply>> Relay::Wake(effects::Wake wake, Instant deadlin
     const std::uint64_t sealed = state_.last_number();
     while (outgoing_ != nullptr && !outgoing_->HasFinished(destinations, sealed))
       COT_CO_TRY(co_await AwaitChange(deadline));
-    reply.set_refused(outgoing_ != nullptr && outgoing_->HasLatelyRefused(destinations));
+    const std::string_view key = wake.await_commit();
+    const std::uint64_t commit_ms = clock::PhysicalMs(clock::HybridTime(
+        NumberOfKey(key.substr(0, CommitPrefix().size() + sizeof(std::uint64_t)))));
+    reply.set_refused(outgoing_ != nullptr && outgoing_->HasRefusedSince(destinations, commit_ms));
   }
   reply.set_backlog_bytes(state_.backlog_bytes());
   co_return reply;
@@ -193,7 +195,7 @@ Task<Status> Relay::Step() {
     std::uint64_t last_number = state.last_number();
     std::vector<SealedBatch> batches =
         sealer.Finish(ProducerOfKeyspace(host_.cluster_id, first_shard_),
-                      clock::MiddleMs(world_.DateNow()), &last_number);
+                      clock::PhysicalMs(transaction->at()), &last_number);
     state.set_last_number(last_number);
     state.set_step(world_.random().Next() | 1U);
     COT_CO_TRY(StoreBatches(*transaction, batches, state));

@@ -39,6 +39,13 @@ void RelayClient::NoteCommit(const std::string& keyspace, std::uint64_t bytes) {
   if (!std::exchange(backlog.waking, true)) scope_.Spawn(WakeWhileDue(keyspace));
 }
 
+std::int64_t RelayClient::ProducerOf(const std::string& keyspace) const {
+  const placement::ClusterMapPtr map = directory_.map();
+  const placement::Keyspace* const found = map->Find(keyspace);
+  if (found == nullptr) return -1;
+  return relay::ProducerOfKeyspace(relays_.cluster_id(), found->shards.front().id);
+}
+
 std::uint64_t RelayClient::BacklogOf(const std::string& keyspace) const {
   const auto known = backlogs_.find(keyspace);
   if (known == backlogs_.end()) return 0;

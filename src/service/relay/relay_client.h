@@ -35,6 +35,9 @@ class RelayClient {
   /// under way at a time, and the next covers all commits since it was sent.
   void NoteCommit(const std::string& keyspace, std::uint64_t bytes);
 
+  /// The producer of the batches that the keyspace seals now; -1: there is no such keyspace.
+  std::int64_t ProducerOf(const std::string& keyspace) const;
+
   /// What the relay last reported, and what has been committed here since.
   std::uint64_t BacklogOf(const std::string& keyspace) const;
   /// Asks the relay, and leaves BacklogOf as it is if that does not respond in time.

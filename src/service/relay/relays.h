@@ -35,6 +35,8 @@ class Relays {
 
   void Start();
   void Stop();
+  /// Any reactor may call it.
+  std::uint64_t cluster_id() const { return host_.cluster_id; }
   /// As Relay::Wake, on whichever node runs it, with retries. Errors also: kNoKeyspace.
   runtime::Task<Result<effects::WakeReply>> Wake(effects::Wake wake, Instant deadline);
 

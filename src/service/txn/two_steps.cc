@@ -105,7 +105,9 @@ runtime::Task<Status> Transactions::Prepare(OpenTransaction* transaction, std::s
   COT_CO_TRY(co_await session.ConfirmLocks());
   COT_CO_TRY(co_await session.KeepLocked());
   const txn::Writes::Map& writes = session.writes();
-  if (!writes.empty() && writes.begin()->first <= name) {
+  // Version 11 commits nothing before that key. The relay's rows there are from version 12.
+  const auto first = writes.lower_bound(std::string("\1"));
+  if (first != writes.end() && first->first <= name) {
     co_return Fail(ErrorCode::kInvalidArgument, "it writes before the key that names it");
   }
   const std::string key = WithId(name, session.id());

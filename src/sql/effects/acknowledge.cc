@@ -26,6 +26,7 @@ Call Ack(Row arguments, Execution* x) {
   node::StreamPartition partition{.stream = queue.name, .number = receipt->partition};
   COT_CO_ASSIGN(const TopicPage page,
                 co_await ReadExistingOffset(x, std::move(partition), receipt->offset));
+  COT_CO_TRY(co_await CheckWithinSnapshot(x, &page));
   const bool exists = !page.records.empty() && page.records.front().offset == receipt->offset;
   std::string key = relay::AckKey(queue.name, receipt->partition, receipt->offset);
   COT_CO_ASSIGN(const auto stored, co_await LockRelayRow(x, key, txn::IfLocked::kWait));

@@ -122,6 +122,35 @@ Task<SqlResult<TopicPage>> ReadExistingOffset(Execution* x, node::StreamPartitio
                                         partition.number, partition.stream, offset));
 }
 
+Task<SqlResult<std::size_t>> CountWithinSnapshot(Execution* x,
+                                                 std::span<const TopicRecord> records) {
+  const std::int64_t own = ServicesOfEffects(*x).relay->ProducerOf(x->session.database.keyspace());
+  // A serializable transaction moves past the publisher at its commit, or fails there.
+  if (x->work.isolation() == txn::Isolation::kSerializable ||
+      std::ranges::count(records, own, &TopicRecord::producer) == 0) {
+    co_return records.size();
+  }
+  COT_CO_ASSIGN(const auto stored, co_await x->work.Get(relay::StateKey(), &x->snapshot));
+  effects::RelayState state;
+  COT_CO_TRY(ParseRelayRow(stored.value_or(""), state));
+  const auto is_newer = [&](const TopicRecord& one) {
+    return one.producer == own && one.relay_batch > state.last_number();
+  };
+  co_return static_cast<std::size_t>(std::ranges::find_if(records, is_newer) - records.begin());
+}
+
+Task<SqlStatus> CheckWithinSnapshot(Execution* x, const TopicPage* page) {
+  if (x->work.isolation() != txn::Isolation::kSnapshot || page->records.empty())
+    co_return SqlStatus();
+  COT_CO_ASSIGN(const std::size_t count,
+                co_await CountWithinSnapshot(x, std::span(page->records).first(1)));
+  if (count == 1) co_return SqlStatus();
+  co_return std::unexpected(
+      SqlError{.state = "40001",
+               .message = "could not serialize access: the record is newer than the snapshot",
+               .hint = "The transaction might succeed if retried."});
+}
+
 std::uint64_t HashOfTopicRecord(const TopicRecord& record) {
   auto hash = static_cast<std::uint64_t>(record.time_ms);
   for (const auto* const part : {&record.key, &record.value}) {

@@ -38,6 +38,13 @@ runtime::Task<SqlResult<TopicPage>> ReadPageInStatement(Execution* x,
 runtime::Task<SqlResult<TopicPage>> ReadExistingOffset(Execution* x,
                                                        node::StreamPartition partition,
                                                        std::int64_t offset);
+/// How many of the first records are sure to have their transactions in the statement's snapshot.
+/// Only this database's own records can be newer.
+runtime::Task<SqlResult<std::size_t>> CountWithinSnapshot(Execution* x,
+                                                          std::span<const TopicRecord> records);
+/// Error 40001: at repeatable read, the transaction could not see the rows of the page's first
+/// record.
+runtime::Task<SqlStatus> CheckWithinSnapshot(Execution* x, const TopicPage* page);
 /// Not 0. A backup and a restore leave it as it is.
 std::uint64_t HashOfTopicRecord(const TopicRecord& record);
 

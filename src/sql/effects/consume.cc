@@ -8,6 +8,7 @@
 #include <utility>
 #include <vector>
 
+#include "model/streams/settings.h"
 #include "runtime/at_once.h"
 #include "service/relay/layout.h"
 #include "sql/effects/checks.h"
@@ -27,6 +28,8 @@ constexpr std::int64_t kConsumeDefault = 100;
 constexpr std::size_t kConsumeBytesMax = 16U << 20;
 constexpr std::size_t kConsumePageBytes = 256U << 10;
 constexpr std::size_t kPeekedPartitionsMax = 16;
+/// What Kafka's protocol can encode.
+constexpr std::size_t kConsumerGroupBytesMax = 32'767;
 /// As in Kafka's ListOffsets.
 constexpr std::int64_t kSeekLatest = -1, kSeekEarliest = -2;
 
@@ -69,6 +72,10 @@ Task<SqlResult<GroupOfTopic>> OpenGroup(Execution* x, std::string_view function,
   static constexpr std::array<std::string_view, 4> kNames = {"topic", "consumer_group", "partition",
                                                              "record_offset"};
   COT_CO_TRY(co_await BeginEffects(x, function, arguments, std::span(kNames).first(required)));
+  if ((*arguments)[1].text().size() > kConsumerGroupBytesMax) {
+    co_return Refuse("22023", fmt::format("the name of a consumer group has at most {} bytes",
+                                          kConsumerGroupBytesMax));
+  }
   COT_CO_TRY(CheckGroupAccess(x->session, (*arguments)[1].text()));
   COT_CO_ASSIGN(node::StreamInfo topic,
                 co_await FindTopic(&x->session, (*arguments)[0].text(), access::kRead));
@@ -95,8 +102,10 @@ Task<SqlResult<bool>> GroupOfTopic::IsRestoredCopy(std::uint32_t partition,
   const bool has_witness = consumed->witness_hash() != 0 && !page.records.empty() &&
                            page.records.front().offset == consumed->witness_offset();
   if (has_witness) co_return HashOfTopicRecord(page.records.front()) == consumed->witness_hash();
-  // Retention or compaction has removed the witness. Without one, nothing may be skipped.
-  co_return consumed->witness_hash() != 0 || consumed->next() <= page.extent.start;
+  if (consumed->next() <= page.extent.start) co_return true;  // nothing would be skipped
+  // Retention or compaction may have removed the witness.
+  co_return consumed->witness_hash() != 0 && (consumed->witness_offset() < page.extent.start ||
+                                              streams::LimitsOf(topic_.settings).compacts);
 }
 
 Task<SqlResult<std::optional<effects::Consumed>>> GroupOfTopic::Lock(std::uint32_t partition,
@@ -239,6 +248,12 @@ Task<SqlStatus> Consumer::ConsumeFrom(Peek* peek) {
                            from, page.extent.start - 1, group_.topic().name, peek->partition)},
           peek->partition));
     }
+    // A record whose rows the statement cannot see waits for a later one.
+    COT_CO_ASSIGN(const std::size_t visible, co_await CountWithinSnapshot(&x_, page.records));
+    if (visible < page.records.size()) {
+      page.next = page.extent.stable = page.records[visible].offset;
+      page.records.resize(visible);
+    }
     COT_CO_TRY(TakePage(page, consumed));
     consumed.set_topic_id(group_.TopicId());
     if (page.next == from || page.next >= page.extent.stable) break;
@@ -304,6 +319,7 @@ Call Consumed(Row arguments, Execution* x) {
   const std::int64_t offset = arguments[3].integer();
   COT_CO_ASSIGN(const TopicPage own,
                 co_await ReadExistingOffset(x, group.PartitionOf(partition), offset));
+  COT_CO_TRY(co_await CheckWithinSnapshot(x, &own));
   COT_CO_ASSIGN(auto locked, co_await group.Lock(partition, txn::IfLocked::kWait));
   effects::Consumed consumed = std::move(locked).value_or(effects::Consumed());
   const Consumption before = ConsumptionOf(consumed, offset);

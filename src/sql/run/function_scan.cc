@@ -34,7 +34,7 @@ class Elements {
     const bool set = ReturnsSet(call_);
     // What consumes must not do so again when its scan starts over.
     const bool once =
-        set && in_from && call_.session != nullptr && call_.session->writes && HasFixedArguments();
+        set && in_from && call_.session != nullptr && call_.session->writes && !IsLateral();
     if (const auto known = x_.consumed_rows.find(&call_); known != x_.consumed_rows.end()) {
       all_ = known->second;
       co_return SqlStatus();
@@ -106,6 +106,11 @@ class Elements {
   }
 
  private:
+  bool IsLateral() const {
+    bool found = false;
+    ForEachPlace(call_, [&found](Place) { found = true; });
+    return found;
+  }
   bool HasFixedArguments() const {
     const auto is_fixed = [](const ExprPtr& e) {
       return IsFixed(*e) && !IsVolatile(*e) && !HasSubquery(*e);

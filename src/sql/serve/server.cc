@@ -9,6 +9,7 @@
 #include "base/coding.h"
 #include "base/feature.h"
 #include "resilience/backoff.h"
+#include "service/relay/relay_client.h"
 #include "sql/serve/sql_session.h"
 #include "sql/state/statistics/statistics_cache.h"
 #include "sql/state/stored_settings.h"
@@ -29,6 +30,20 @@ constexpr Duration kListenersEndAfter = 15s;  ///< without reaching a majority
 Task<void> AwaitPosted(runtime::Lane* lane) {
   std::ignore =
       co_await runtime::Ask<void>(lane, lane, Instant::max(), [] { return runtime::Ready(Ok()); });
+}
+
+/// A database whose relay does not respond can still be dropped, since it may be beyond repair.
+Task<SqlStatus> AwaitEffectsBeforeDrop(runtime::World* world, node::RelayClient* relay,
+                                       std::string name) {
+  const Status delivered = co_await relay->AwaitAll(name, world->Now() + kPatience);
+  if (delivered) co_return SqlStatus();
+  co_await relay->RefreshBacklog(name, world->Now() + 1s);
+  if (relay->BacklogOf(name) == 0) co_return SqlStatus();
+  co_return std::unexpected(SqlError{
+      .state = "55006",
+      .message =
+          fmt::format("database \"{}\" has records or events that are not yet delivered", name),
+      .hint = "Try again later, or discard them with DROP DATABASE ... WITH (FORCE)."});
 }
 }  // namespace
 
@@ -346,6 +361,10 @@ Task<SqlStatus> Server::Drop(std::string name, bool force) {
                        fmt::format("database \"{}\" is being accessed by other users", name));
     }
     co_await runtime::Sleep(world_.executor(), backoff.Next());
+  }
+  if (!force && relay_ != nullptr && IsDatabase(control_.map()->Find(name)) &&
+      HasFeature(directory_.map()->active_version, Feature::kSqlEffects)) {
+    COT_CO_TRY(co_await AwaitEffectsBeforeDrop(&world_, relay_.get(), name));
   }
   const Instant deadline = world_.Now() + kPatience;
   Status done = co_await control_.Newest(deadline);

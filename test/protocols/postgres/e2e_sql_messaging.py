@@ -66,6 +66,8 @@ def records_share_the_fate_of_their_transaction(demo):
                "INSERT INTO watched VALUES (1)", ("INSERT INTO watched VALUES (2), (1)", "23505"))
         wanted += ["1", "3", '{"id": 1}']
         claim(read(demo, "fate") == wanted and not one.notices, "await_delivery returns after the delivery", read(demo, "fate"), one.notices)
+        # The relay's rows are then in an earlier shard than the record of a prepared transaction.
+        does(demo, "keyspace", "split", "postgres", "--at", "\x01d")
         for end in ("ROLLBACK", "COMMIT"):
             expect(one, "BEGIN", f"SELECT coterie.publish('fate', '{end}')", "PREPARE TRANSACTION 'p'",
                    "SELECT coterie.publish('fate', 'passes')", f"{end} PREPARED 'p'")
@@ -126,6 +128,7 @@ def mistakes_fail_the_statement(demo):
             "publish('strict', 'x', headers => '[]')": "22023", "publish('compacted', 'x')": "22004",
             "publish('strict', 'x', delay => '2 min')": "22023", "publish('strict', 'x', delay => '-1 s')": "22023",
             "consume('absent', 'g')": "42704", "consume('strict', 'g', max => 0)": "22023", "consume('strict', NULL)": "22004",
+            "consume('strict', repeat('g', 1048555))": "22023",
             "consumed('strict', 'g', 0, 9223372036854775807)": "22023", "consumed('strict', 'g', 0, -1)": "22023",
             "seek('strict', 'g', 0, 5)": "22023", "ack('strict', 'nonsense')": "22023", "ack('strict', '0-5-1')": "22023",
             "append_event('absent', 's', 't', '{}')": "42704", "append_event('postgres', 's', 't', '{}')": "42809",
@@ -194,6 +197,32 @@ def consumers_never_skip(demo):
         expect(one, ("SELECT encode(value, 'hex') FROM coterie.consume_bytes('kept', 'g')", [("ff",)]))
 
 
+def a_consumer_finds_the_rows_of_its_records(demo):
+    create(demo, "ordered")
+    joined = "SELECT id FROM coterie.consume('ordered', (SELECT 'g'), 2) LEFT JOIN ordered ON id = value::int"
+    with session(demo) as one, session(demo, "n2", options=AWAITS) as other:
+        insert = "INSERT INTO ordered SELECT generate_series({}) RETURNING coterie.publish('ordered', id)"
+        expect(other, "CREATE TABLE ordered (id int PRIMARY KEY)", insert.format("1, 1"))
+        expect(one, "BEGIN ISOLATION LEVEL REPEATABLE READ", "TABLE ordered")
+        expect(other, insert.format("2, 9"))
+        expect(one, (joined, [(1,)]), (joined, []), "SAVEPOINT s", ("SELECT coterie.consumed('ordered', 'g', 0, 1)", "40001"), "ROLLBACK",
+               (joined, [(1,), (2,)]),
+               ("SELECT (SELECT sum(value::int + n) FROM coterie.consume('ordered', (SELECT 'g'), 2)) FROM generate_series(0, 2) n",
+                [(7,), (9,), (11,)]))
+
+
+def a_drop_waits_for_the_delivery(demo):
+    create(demo, "last")
+    with session(demo) as admin:
+        expect(admin, "CREATE DATABASE brief")
+        with demo.jobs_paused("streams"):
+            with session(demo, dbname="brief") as one:
+                expect(one, "SELECT count(coterie.publish('last', n)) FROM generate_series(1, 5000) n")
+            expect(admin, ("DROP DATABASE brief", "55006"))
+        wait_for("it can be dropped", lambda: ask(admin, "DROP DATABASE brief") == [])
+    claim(len(read(demo, "last")) == 5000, "no record is lost")
+
+
 def a_kafka_consumer_deduplicates(demo):
     create(demo, "seen")
     produce(demo, "seen", "abcdef")
@@ -245,19 +274,24 @@ def events_keep_their_order(demo):
 
 def an_invalidation_aborts_a_filler(demo):
     wait_for("SQL is served", lambda: not refusal(demo))
-    cache = redis.Redis(demo.nodes["n2"]["address"])
+    does(demo, "keyspace", "create", "cache", "--model", "redis", "--redis-database", 9)
+    cache = redis.Redis(demo.nodes["n2"]["address"], db=9)
+    merging = redis.Redis(demo.nodes["n2"]["address"])  # it has no WATCH and no scripts
+    merging.set("cached", 1)
     cache.hset("cached", "a", 1)
     with session(demo, options=AWAITS) as one, cache.pipeline() as filler:
-        expect(one, "BEGIN", "SELECT coterie.invalidate('redis', 'cached')", "ROLLBACK")
+        expect(one, "BEGIN", "SELECT coterie.invalidate('cache', 'cached')", "ROLLBACK")
         claim(cache.exists("cached"), "a rollback invalidates nothing")
         filler.watch("absent")
-        expect(one, "SELECT coterie.invalidate('redis', 'cached'), coterie.invalidate('redis', 'absent')")
+        expect(one, "SELECT coterie.invalidate('cache', 'cached'), coterie.invalidate('cache', 'absent')",
+               "SELECT coterie.invalidate('cart', 'cached')")
         filler.multi()
         try:
             outcome = filler.set("absent", "stale").execute()
         except redis.WatchError:
             outcome = "aborted"
     claim(outcome == "aborted" and not cache.exists("cached", "absent"), "the keys are gone, and stay so", outcome)
+    wait_for("so is a key of a leaderless keyspace", lambda: not merging.exists("cached"))
 
 
 def a_backlog_is_bounded_and_visible(demo):
@@ -327,6 +361,7 @@ def grants_are_the_callers(demo):
 if __name__ == "__main__":
     main(records_share_the_fate_of_their_transaction, records_arrive_in_commit_order, records_are_as_kafka_clients_write_them,
          a_large_transaction_stays_together, mistakes_fail_the_statement, a_users_schema_wins, each_record_is_consumed_once,
-         consumers_never_skip, a_kafka_consumer_deduplicates, queue_messages_are_processed_once, events_keep_their_order,
+         consumers_never_skip, a_consumer_finds_the_rows_of_its_records, a_drop_waits_for_the_delivery, a_kafka_consumer_deduplicates,
+         queue_messages_are_processed_once, events_keep_their_order,
          an_invalidation_aborts_a_filler, a_backlog_is_bounded_and_visible, refused_records_are_kept, stored_batches_survive_crashes,
          grants_are_the_callers, cluster=SqlCluster())
