@@ -166,8 +166,8 @@ std::vector<std::string> RunReadAtLaggingReplica(std::uint64_t seed) {
       run.sim.Spawn(HoldBack(&run, node));
       const RedisReply reply = run.Ask({"GET", KeyOf(i)});
       if (!written || reply.text != value) {
-        problems.push_back(fmt::format("seed {}: {} is \"{}\" after a write of {}{}", seed, KeyOf(i),
-                                       reply.text, value, written ? "" : " that failed"));
+        problems.push_back(fmt::format("seed {}: {} is \"{}\" after a write of {}{}", seed,
+                                       KeyOf(i), reply.text, value, written ? "" : " that failed"));
       }
       run.sim.HealAll();
       run.sim.RunFor(2s);

@@ -67,7 +67,7 @@ def records_share_the_fate_of_their_transaction(demo):
         wanted += ["1", "3", '{"id": 1}']
         claim(read(demo, "fate") == wanted and not one.notices, "await_delivery returns after the delivery", read(demo, "fate"), one.notices)
         # The relay's rows are then in an earlier shard than the record of a prepared transaction.
-        does(demo, "keyspace", "split", "postgres", "--at", "\x01d")
+        does(demo, "shard", "split", "postgres", "\x01d")
         for end in ("ROLLBACK", "COMMIT"):
             expect(one, "BEGIN", f"SELECT coterie.publish('fate', '{end}')", "PREPARE TRANSACTION 'p'",
                    "SELECT coterie.publish('fate', 'passes')", f"{end} PREPARED 'p'")
