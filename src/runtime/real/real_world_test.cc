@@ -5,6 +5,7 @@
 #include <signal.h>
 #include <sys/epoll.h>
 #include <sys/resource.h>
+#include <sys/socket.h>
 #include <unistd.h>
 
 #include <cerrno>
@@ -12,6 +13,7 @@
 #include <vector>
 
 #include "runtime/real/direct_writer.h"
+#include "runtime/real/socket.h"
 
 namespace coterie::runtime {
 namespace {
@@ -142,6 +144,19 @@ TEST(Reactor, OneWaiterAtATimeHasTheLoopToItself) {
   reactor.Run(&done);
   EXPECT_EQ(answers, (std::vector<bool>{false, false}));
   ::close(ends[0]);
+  ::close(ends[1]);
+}
+
+// The copy stands for that of a forked child. epoll refuses a descriptor that it still watches.
+TEST(Reactor, ForgetsAClosedSocketThatHasACopy) {
+  Reactor reactor;
+  int ends[2];
+  ASSERT_EQ(::socketpair(AF_UNIX, SOCK_STREAM, 0, ends), 0);
+  const int copy = ::dup(ends[0]);
+  ASSERT_TRUE(Socket::Adopt(reactor, ends[0]).has_value());
+  ASSERT_EQ(::dup2(copy, ends[0]), ends[0]);
+  EXPECT_TRUE(Socket::Adopt(reactor, ends[0]).has_value());
+  ::close(copy);
   ::close(ends[1]);
 }
 

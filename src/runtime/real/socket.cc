@@ -19,6 +19,9 @@ Result<Socket::Ref> Socket::Adopt(Reactor& reactor, int fd) {
 
 void Socket::Close() {
   if (fd_ < 0) return;
+  // Closing is not enough: until its exec, a child process has a copy of the descriptor, and epoll
+  // would go on reporting events for this object after it is freed.
+  reactor_.Unwatch(fd_);
   ::close(fd_);
   Closed();
 }
