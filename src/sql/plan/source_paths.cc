@@ -20,10 +20,15 @@ constexpr double kSmallSystemTableRows = 500;
 constexpr double kSystemKeyRows = 2;
 constexpr double kSystemKeyCost = 10;
 constexpr double kFunctionRows = 100;
+/// Of a topic or of files. It is high, since reading them again for each row of a join is costly.
+constexpr double kStreamedRows = 100'000;
 
 double RowsOfCall(const Expr& call, Estimator& estimator) {
   if (call.routine != nullptr && ReturnsSet(call))
     return call.routine->function->rows() > 0 ? call.routine->function->rows() : kFunctionRows;
+  if (call.session != nullptr && call.session->name.starts_with(kClusterFunctionPrefix) &&
+      call.session->set)
+    return call.session->open != nullptr ? kStreamedRows : kFunctionRows;
   if (call.kind != Expr::Kind::kCall || !call.call.function->set) return 1;
   const std::string_view name = call.call.function->name;
   if (name == "unnest") return estimator.Magnitude(call.arguments[0]).value_or(kFunctionRows);
