@@ -172,6 +172,8 @@ coterie_cluster_test(sql_encodings_long protocols/postgres/e2e_sql_encodings.py 
 coterie_cluster_test(sql_interleavings_long protocols/postgres/e2e_sql_interleavings.py ARGS behave ENVIRONMENT SEEDS=1001-6000 TIMEOUT 7200)
 coterie_cluster_test(sql_interleavings_nodes_long protocols/postgres/e2e_sql_interleavings.py
                      ARGS behave ENVIRONMENT SEEDS=201-500 NODES=3 TIMEOUT 1800)
+coterie_cluster_test(sql_large_files_long protocols/postgres/e2e_sql_files.py ARGS large ENVIRONMENT TIMES_MEMORY=10 PACKAGES file_clients)
+coterie_cluster_test(sql_large_topics_long protocols/postgres/e2e_sql_topics.py ARGS large ENVIRONMENT TIMES_MEMORY=10)
 coterie_cluster_test(sql_leases_long protocols/postgres/e2e_sql_leases.py)
 coterie_cluster_test(sql_planner_results_long protocols/postgres/e2e_sql_planner.py
                      ARGS results_ ENVIRONMENT SEED=2 DATABASES=15 STATEMENTS=300 TIMEOUT 7200)
@@ -244,7 +246,7 @@ coterie_packages(s3_server USERS "^e2e_(backup_s3|s3_drawn)")
 coterie_packages(secure_clients USERS "^e2e_secure_clients")
 coterie_packages(operations/trace_clients USERS "^e2e_traces")
 coterie_packages(protocols/cql/cql_clients USERS "^e2e_(backup_live|cql|full_disk|production|traces)")
-coterie_packages(protocols/files/file_clients USERS "^e2e_(access_keys|backup_live|files|production|s3)")
+coterie_packages(protocols/files/file_clients USERS "^e2e_(access_keys|backup_live|files|production|s3|sql_files)")
 coterie_packages(protocols/kafka/kafka_software NAME kafka_software_fetch_long)
 coterie_packages(protocols/mesh/mesh_clients USERS "^e2e_(mesh_(edge|envoy|grpc|permissions|rules|tls)|console|production)")
 coterie_packages(security/keycloak NAME keycloak_fetch_long)
