@@ -569,15 +569,14 @@ Status BackupArchive::FollowUntilStopped(SignalWatch& signals, const std::functi
   // The first round is kept at once, so that the manifest soon shows an archive.
   for (;;) {
     Status followed = Follow();
-    const bool stops = followed && signals.Wait(kFollowEvery).has_value();
-    if (stops) COT_TRY(SettleEffects(*this, backup_));
-    stopping_ = stops;
+    stopping_ = followed && signals.Wait(kFollowEvery).has_value();
     if (stopping_) {
       for (const auto& one : followed_) {
         if (tag_.empty() && !one->error) one->copy.retry_for = kLastWindowRetryFor;
         if (one->required) one->copy.retry_for = copy_.retry_for;
       }
       followed = FollowNow();
+      if (followed) COT_TRY(SettleEffects(*this, backup_));
     }
     if (followed && !stopping_ && MonotonicNow() < keep_at_) continue;
     if (CheckCluster() && followed) FollowCluster();

@@ -32,6 +32,9 @@ template <class Predicate>
 Result<std::optional<ArchivedState>> FindState(OpenBackup& backup, const BackedUpKeyspace& keyspace,
                                                Predicate wanted) {
   std::optional<ArchivedState> state;
+  // A keyspace that has never had an event gets no window.
+  if (ArchiveModelOf(keyspace.declared) == ArchiveModel::kEvents && !keyspace.parts.empty())
+    state = {keyspace.parts.back().ended_ms, keyspace.archived.at_ms};
   bool found = false;
   const auto take = [&](const storage::BackupRecord& record, const BlockPlace&) -> Result<bool> {
     if (record.kind != storage::BackupKind::kMoment) return true;

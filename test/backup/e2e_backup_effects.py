@@ -228,7 +228,8 @@ def check_restored(cluster, sent):
     """`sent`: the inputs that were acknowledged before the time that was restored."""
     await_effects(cluster, "after the restore")
     topic = [records(cluster, "in", partition) for partition in range(PARTITIONS)]
-    inputs = sorted([*itertools.chain(*topic), *records(cluster, "jobs")])
+    queue = [records(cluster, "jobs", one["partition_index"]) for one in Broker(cluster.host()).metadata("jobs")["partitions"]]
+    inputs = sorted(itertools.chain(*topic, *queue))
     claim(set(sent) <= set(inputs), "the acknowledged inputs are restored", set(sent) - set(inputs))
 
     def processed():
@@ -266,6 +267,12 @@ def restore(cluster, *words, together=True):
     if together:
         claim("with each effect exactly once" in text and "Warning" not in text, "the restore keeps the guarantee", done)
     return text
+
+
+def mark_restoring(cluster, keyspace, step):
+    """The mark of a restore stops the keyspace's relay."""
+    for node in cluster.nodes:
+        cluster.admin("POST", f"/keyspaces/{keyspace}/restore?step={step}", node=node)
 
 
 def now():
@@ -369,13 +376,14 @@ def copies_deliver_nothing_again():
         text = does(cluster, "backup", "create", cluster.path / "unused", "--output", "json")
         claim(not any(one["archived_until_ms"] for one in json.loads(text)["keyspaces"]), "without effects there is no archive", text)
         sql(cluster, "shop", "SET coterie.await_delivery = on; SELECT pay('delivered')")
-        with cluster.jobs_paused("shop"):
-            sql(cluster, "shop", "SELECT pay('pending')")
-            does(cluster, "backup", "create", cluster.path / "pending")
-            alone = cluster.coterie("backup", "create", cluster.path / "alone", "--keyspace", "shop")
-            claim(alone.code == 0 and "the backup has no such keyspace" in alone.err, "a backup without destinations says so", alone)
-            sql(cluster, "postgres", "CREATE DATABASE twin TEMPLATE shop")
-            claim(records(cluster, "out") == ["1"], "the second record is pending")
+        mark_restoring(cluster, "shop", "begin")
+        sql(cluster, "shop", "SELECT pay('pending')")
+        does(cluster, "backup", "create", cluster.path / "pending")
+        alone = cluster.coterie("backup", "create", cluster.path / "alone", "--keyspace", "shop")
+        claim(alone.code == 0 and "the backup has no such keyspace" in alone.err, "a backup without destinations says so", alone)
+        sql(cluster, "postgres", "CREATE DATABASE twin TEMPLATE shop")
+        claim(records(cluster, "out") == ["1"], "the second record is pending")
+        mark_restoring(cluster, "shop", "end")
         text = restore(cluster, cluster.path / "pending", "--keyspace", "shop", "--as", "copy", together=False)
         claim("gets none that were pending" in text, "a copy says what it lacks", text)
         for database in ("shop", "copy", "twin"):
