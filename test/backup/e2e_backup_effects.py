@@ -303,7 +303,7 @@ def backups_under_load_keep_the_guarantee():
             restore(cluster, Path(home, "second"), "--replace", *naming(*TOGETHER))
             check_restored(cluster, before_full)
         with Cluster(1) as cluster:
-            restore(cluster, incremental, "--everything")
+            restore(cluster, incremental, "--everything", "--replicas", 1)
             check_restored(cluster, before_incremental)
 
 
@@ -335,7 +335,12 @@ def an_archive_keeps_it_at_any_time():
             await_relays(cluster)
             claim(effect_faults(cluster), "records are then without their rows")
         with Cluster(1) as cluster:
-            restore(cluster, backup, "--everything")
+            retried("a database is in the way", lambda: sql(cluster, "postgres", "CREATE DATABASE shop"))
+            sql(cluster, "shop", "CREATE TABLE early AS SELECT 1")
+            failed = cluster.coterie("backup", "restore", backup, "--everything", "--replicas", 1, timeout=600)
+            claim(failed.code != 0 and "Run the command again" in failed.err, "the restore stops at the last database", failed)
+            text = restore(cluster, backup, "--everything", "--replicas", 1, "--replace")
+            claim("An earlier run has restored streams" in text, "it is resumed", text)
             check_restored(cluster, moments[-1][0])
 
 
@@ -376,14 +381,18 @@ def copies_deliver_nothing_again():
         text = does(cluster, "backup", "create", cluster.path / "unused", "--output", "json")
         claim(not any(one["archived_until_ms"] for one in json.loads(text)["keyspaces"]), "without effects there is no archive", text)
         sql(cluster, "shop", "SET coterie.await_delivery = on; SELECT pay('delivered')")
-        mark_restoring(cluster, "shop", "begin")
-        sql(cluster, "shop", "SELECT pay('pending')")
+        consume = "SELECT value FROM coterie.consume('out', 'reader', max => 1)"
+        wait_for("the first record is consumed", lambda: column(cluster, "shop", consume) == ["1"])
+        with connect(cluster, "shop") as connection:  # the mark refuses new connections
+            connection.cursor().execute("SELECT pay('pending')")
+            mark_restoring(cluster, "shop", "begin")
+            connection.commit()
         does(cluster, "backup", "create", cluster.path / "pending")
         alone = cluster.coterie("backup", "create", cluster.path / "alone", "--keyspace", "shop")
         claim(alone.code == 0 and "the backup has no such keyspace" in alone.err, "a backup without destinations says so", alone)
-        sql(cluster, "postgres", "CREATE DATABASE twin TEMPLATE shop")
         claim(records(cluster, "out") == ["1"], "the second record is pending")
         mark_restoring(cluster, "shop", "end")
+        sql(cluster, "postgres", "CREATE DATABASE twin TEMPLATE shop")
         text = restore(cluster, cluster.path / "pending", "--keyspace", "shop", "--as", "copy", together=False)
         claim("gets none that were pending" in text, "a copy says what it lacks", text)
         for database in ("shop", "copy", "twin"):
@@ -391,6 +400,8 @@ def copies_deliver_nothing_again():
             sql(cluster, database, f"SET coterie.await_delivery = on; SELECT coterie.publish('out', value => '{database}')")
         wait_for("the copies can publish", lambda: {"shop", "copy", "twin"} <= set(records(cluster, "out")))
         claim(sorted(records(cluster, "out")) == ["1", "2", "copy", "shop", "twin"], "and repeat nothing", records(cluster, "out"))
+        following = [column(cluster, database, consume) for database in ("copy", "twin")]
+        claim(following[0] not in ([], ["1"]) and following[1] == ["1"], "only a restored copy keeps the offsets", following)
         text = restore(cluster, cluster.path / "pending", "--keyspace", "shop", "--table", "paid", "--as", "old", together=False)
         claim("only the table is restored" in text, "a table is restored without its effects", text)
 
