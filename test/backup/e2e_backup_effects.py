@@ -406,5 +406,23 @@ def copies_deliver_nothing_again():
         claim("only the table is restored" in text, "a table is restored without its effects", text)
 
 
+def a_destination_without_an_archive_is_named():
+    with Cluster(NODES) as cluster:
+        backup = cluster.path / "backup"
+        set_up(cluster)
+        does(cluster, "keyspace", "create", "unused", "--model", "events")
+        does(cluster, "backup", "create", backup)
+        archived = ("shop", "streams", "orders", "unused")
+        with archiving(cluster, backup, *naming(*archived)) as archiver:
+            wait_until_archived(cluster, backup, keyspaces=archived, evidence=archiver.output)
+            sql(cluster, "shop", "SET coterie.await_delivery = on; SELECT pay('only')")
+            archiver.process.send_signal(signal.SIGTERM)
+            claim(archiver.process.wait(timeout=300) == 0, "the archiver stops", archiver.output())
+        text = restore(cluster, backup, "--everything", "--replace", together=False)
+        claim("without their rows in them: logs." in text and "exactly once" in text, "the others are restored together", text)
+        claim(records(cluster, "out") == ["1"], "the last record is restored")
+        await_effects(cluster, "after the restore")
+
+
 main(backups_under_load_keep_the_guarantee, an_archive_keeps_it_at_any_time, a_stopped_archiver_has_the_last_commit,
-     scheduled_backups_keep_it, copies_deliver_nothing_again)
+     scheduled_backups_keep_it, copies_deliver_nothing_again, a_destination_without_an_archive_is_named)
