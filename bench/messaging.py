@@ -188,7 +188,8 @@ def measure_records(system: System, options: argparse.Namespace, directory: Path
         before, started, samples = system.cpu(), time.time(), []
         load = pool.submit(pgbench, system, system.publish, options, options.seconds, directory)
         while not load.done():
-            samples.append((time.time(), count_records(consumer) - first, system.backlog_bytes()))
+            records = count_records(consumer) - first
+            samples.append((time.time(), records, system.backlog_bytes()))  # dated afterwards, so that it hides no backlog
             time.sleep(min(1, options.seconds / 10))
         ended = load.result()
         await_records(system, consumer, first + len(ended))
