@@ -38,3 +38,5 @@ coterie_test(server_spread_test SOURCES spread_sim_test.cc
   DEPS coterie_server coterie_door_kafka_asking coterie_runtime_sim)
 coterie_test(server_traces_test SOURCES ../runtime/tracer_test.cc traces_sim_test.cc
   DEPS coterie_server coterie_runtime_sim)
+coterie_test(server_relay_test SOURCES relay_sim_test.cc
+  DEPS coterie_server coterie_runtime_sim)

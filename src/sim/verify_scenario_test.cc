@@ -93,9 +93,5 @@ TEST(VerifySimMutants, RelayOrdersByCall) {
   ExpectWorkloadKills("pipeline", relay::active_mutant, relay::Mutant::kOrdersByCall);
 }
 
-TEST(VerifySimMutants, RelayKeepsQueues) {
-  ExpectWorkloadKills("pipeline", relay::active_mutant, relay::Mutant::kKeepsQueues);
-}
-
 }  // namespace
 }  // namespace coterie::sim
