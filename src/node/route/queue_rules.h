@@ -35,8 +35,9 @@ inline std::optional<Queues::Settlement> ReadReceipt(std::string_view receipt) {
   std::array<std::uint64_t, 3> parts{};
   for (std::uint64_t& part : parts) {
     const std::size_t end = std::min(receipt.find('-'), receipt.size());
-    const auto [read, error] = std::from_chars(receipt.data(), receipt.data() + end, part);
-    if (error != std::errc() || read != receipt.data() + end) return std::nullopt;
+    const std::string_view digits = receipt.substr(0, end);
+    const auto [read, error] = std::from_chars(digits.begin(), digits.end(), part);
+    if (error != std::errc() || read != digits.end()) return std::nullopt;
     receipt.remove_prefix(std::min(end + 1, receipt.size()));
   }
   if (!receipt.empty() || parts[0] > UINT32_MAX || parts[1] > INT64_MAX) return std::nullopt;

@@ -119,6 +119,8 @@ Task<void> Relay::Run() {
       continue;
     }
     const ErrorCode code = done.error().code;
+    // It is not stalled while its keyspace is being restored.
+    if (job_ && code == ErrorCode::kBeingRestored) job_->Idle({.backlog = reported_backlog_});
     if (!job_ || code == ErrorCode::kContended || code == ErrorCode::kBeingRestored) {
       co_await runtime::Sleep(world_.executor(), backoff.Next(world_.random()));
       continue;

@@ -162,10 +162,10 @@ std::uint64_t HashOfTopicRecord(const TopicRecord& record) {
 Task<SqlResult<std::optional<std::string>>> LockRelayRow(Execution* x, std::string key,
                                                          txn::IfLocked if_locked) {
   std::vector<std::string> keys(1, std::move(key));
-  COT_CO_ASSIGN(Work::Held held,
+  COT_CO_ASSIGN(const Work::Held held,
                 co_await LockKeys(x, std::move(keys), txn::LockMode::kExclusive, if_locked));
   if (held.empty()) co_return std::optional<std::string>();
-  co_return std::optional(std::move(held.begin()->second).value_or(""));
+  co_return std::optional(held.begin()->second.value_or(""));
 }
 
 SqlStatus ParseRelayRow(const std::string& value, google::protobuf::MessageLite& out) {

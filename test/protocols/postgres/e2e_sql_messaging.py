@@ -65,7 +65,7 @@ def records_share_the_fate_of_their_transaction(demo):
                "CREATE TRIGGER announce BEFORE INSERT ON watched FOR EACH ROW EXECUTE FUNCTION announce()",
                "INSERT INTO watched VALUES (1)", ("INSERT INTO watched VALUES (2), (1)", "23505"))
         wanted += ["1", "3", '{"id": 1}']
-        claim(read(demo, "fate") == wanted and not one.notices, "await_delivery returns after the delivery", read(demo, "fate"), one.notices)
+        claim(read(demo, "fate") == wanted and not one.notices, "await_delivery waits", read(demo, "fate"), one.notices)
         # The relay's rows are then in an earlier shard than the record of a prepared transaction.
         does(demo, "shard", "split", "postgres", "\x01d")
         for end in ("ROLLBACK", "COMMIT"):
