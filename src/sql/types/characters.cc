@@ -1,4 +1,5 @@
 #include <algorithm>
+#include <cstring>
 
 #include "sql/types/forms.h"
 #include "sql/types/texts.h"
@@ -27,10 +28,21 @@ bool IsCharacter(std::string_view bytes) {
          !(first == 0xf0 && second < 0x90) && !(first == 0xf4 && second >= 0x90);
 }
 
+/// Whether the eight bytes are ASCII, and none is zero.
+bool IsPlainAsciiWord(const char* bytes) {
+  std::uint64_t word = 0;
+  std::memcpy(&word, bytes, sizeof word);
+  return ((word | (word - 0x0101010101010101U)) & 0x8080808080808080U) == 0;
+}
+
 }  // namespace
 
 SqlStatus CheckText(std::string_view bytes) {
   for (std::size_t at = 0; at < bytes.size();) {
+    if (bytes.size() - at >= sizeof(std::uint64_t) && IsPlainAsciiWord(bytes.data() + at)) {
+      at += sizeof(std::uint64_t);
+      continue;
+    }
     const std::size_t size = bytes[at] == 0 ? 0 : SizeOf(bytes[at]);
     if (size == 0 || at + size > bytes.size() || !IsCharacter(bytes.substr(at, size))) {
       std::string shown;

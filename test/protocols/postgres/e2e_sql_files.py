@@ -93,6 +93,7 @@ def bad_input_names_its_line_and_cause(demo):
             ("1,a\n".encode("utf-16")[:-1], "22021", "UTF-16"), ("1,a\n".encode("utf-32"), "22P04", "UTF-32"),
             (packed[:-3], "22P04", "truncated"), (packed[:-8] + bytes(8), "22P04", "damaged"), (packed + b"more", "22P04", "damaged"),
             (archive.getvalue(), "22P04", "ZIP"), (bz2.compress(b"1,a\n"), "22P04", "bzip2"), (lzma.compress(b"1,a\n"), "22P04", "xz"),
+            (b"1,abcdefghi\0jklmnopqr\n", "22021", "0x00"), (b"1,abcdefghijklm\x80nopqrstu\n", "22021", "0x80"),
             (b"PAR1\x15\x04", "22P04", "Parquet"), (gzip.compress(b'1,"' + b"x" * (40 << 20), 1), "54000", "line 1", "quote")]:
         url = bucket.put("in.csv", data)
         sql.fails(f"SELECT * FROM coterie.files({url}) AS f(id int, name text)", state, "s3://bad/in.csv", *words)

@@ -85,6 +85,14 @@ SqlStatus CopyFields::CutCsv(std::string_view line, const CopyOrder& order) {
     bool quoted = false;
     bool inside = false;
     while (!rest.empty() && (inside || rest.front() != order.delimiter)) {
+      const char special = inside ? order.escape : order.delimiter;
+      std::size_t plain = 0;
+      while (plain < rest.size() && rest[plain] != special && rest[plain] != order.quote) ++plain;
+      if (plain > 0) {
+        bytes_ += rest.substr(0, plain);
+        rest.remove_prefix(plain);
+        continue;
+      }
       const char c = rest.front();
       rest.remove_prefix(1);
       const bool protects = inside && c == order.escape && !rest.empty() &&

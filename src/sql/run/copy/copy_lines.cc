@@ -2,6 +2,7 @@
 
 #include <fmt/format.h>
 
+#include <algorithm>
 #include <utility>
 
 namespace coterie::sql {
@@ -39,9 +40,14 @@ SqlResult<std::optional<std::string_view>> CopyLines::Next() {
     begin_ = 0;
   }
   while (!over_ && at_ < data_.size()) {
-    // In the text format nearly all bytes are ordinary, and Look costs far more than this test.
-    if (const char c = data_[at_]; !csv_ && c != '\\' && c != '\r' && c != '\n') {
-      ++at_;
+    // Nearly all bytes are ordinary, and Look costs far more than this test.
+    const auto is_special = [quote = csv_ ? quote_ : '\n', escape = csv_ ? escape_ : '\n'](char c) {
+      return c == '\\' || c == '\r' || c == '\n' || c == quote || c == escape;
+    };
+    const std::string_view rest = std::string_view(data_).substr(at_);
+    if (const auto plain = std::ranges::find_if(rest, is_special) - rest.begin(); plain > 0) {
+      at_ += static_cast<std::size_t>(plain);
+      escaped_ = false;
       continue;
     }
     const auto found = Look();
