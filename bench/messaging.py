@@ -48,7 +48,7 @@ QUARTERS = ("first", "second", "third", "last")
 
 def relay(host: str, brokers: str, poll_ms: int) -> None:
     """Delivers at least once: after a crash between the flush and the commit, it would send the rows again."""
-    producer = kafka.Producer({"bootstrap.servers": brokers, "enable.idempotence": True})
+    producer = kafka.Producer({"bootstrap.servers": brokers, "enable.idempotence": True, "log_level": 2})
     connection = psycopg2.connect(host=host, user="postgres")
     while True:
         with connection, connection.cursor() as cursor:
@@ -125,15 +125,29 @@ def new_consumer(system: System) -> Any:
     return kafka.Consumer({"bootstrap.servers": system.brokers, "group.id": "bench", "enable.auto.commit": False, "log_level": 2})
 
 
+def end_offsets(consumer: Any) -> list[int]:
+    partitions = [kafka.TopicPartition(TOPIC, number) for number in range(PARTITIONS)]
+    deadline = time.monotonic() + GIVE_UP_SECONDS
+    while True:
+        try:
+            return [consumer.get_watermark_offsets(partition, GIVE_UP_SECONDS)[1] for partition in partitions]
+        except kafka.KafkaException:
+            if time.monotonic() > deadline:
+                raise
+        # librdkafka does not retry this request after a leader has moved, or while a new one starts.
+        time.sleep(0.1)
+        consumer.list_topics(TOPIC, GIVE_UP_SECONDS)
+
+
 def count_records(consumer: Any) -> int:
-    return sum(consumer.get_watermark_offsets(kafka.TopicPartition(TOPIC, number), GIVE_UP_SECONDS)[1] for number in range(PARTITIONS))
+    return sum(end_offsets(consumer))
 
 
 def measure_delay(system: System) -> Figures:
     delays = []
     pauses = random.Random(1)
     with closing(new_consumer(system)) as consumer, closing(psycopg2.connect(host=system.host, user="postgres")) as connection:
-        consumer.assign([kafka.TopicPartition(TOPIC, number, 0) for number in range(PARTITIONS)])
+        consumer.assign([kafka.TopicPartition(TOPIC, number, end) for number, end in enumerate(end_offsets(consumer))])
         # The first half opens the connections and finds the leaders.
         for order in range(2 * DELAY_SAMPLES):
             if order >= DELAY_SAMPLES:
@@ -182,7 +196,7 @@ def measure_inserts(system: System, options: argparse.Namespace, directory: Path
 
 def measure_records(system: System, options: argparse.Namespace, directory: Path) -> Figures:
     with closing(new_consumer(system)) as consumer, ThreadPoolExecutor() as pool:
-        first = count_records(consumer) + len(pgbench(system, system.publish, options, WARM_UP_SECONDS, directory))
+        first = count_records(consumer) + len(pgbench(system, system.publish, options, 2 * WARM_UP_SECONDS, directory))
         await_records(system, consumer, first)
         settle(system, 5)
         before, started, samples = system.cpu(), time.time(), []
@@ -211,7 +225,10 @@ def measure(system: System, options: argparse.Namespace, directory: Path) -> Fig
     run("psql", system, "-Xc", TABLES)
     create_topic(system)
     system.start_relay(options.poll_ms)
-    figures = measure_delay(system) | measure_inserts(system, options, directory) | measure_records(system, options, directory)
+    # The load of records comes first, because Java compiles Kafka during it, which would distort the other two.
+    records = measure_records(system, options, directory)
+    inserts = measure_inserts(system, options, directory)
+    figures = measure_delay(system) | inserts | records
     share = figures["with a record, transactions/s"] / figures["with a further INSERT, transactions/s"]
     return figures | {"rate with a record, % of that with an INSERT": 100 * share}
 
