@@ -47,4 +47,4 @@ def runs_only_on_request_and_from_version_12():
 
 
 if __name__ == "__main__":
-    main(is_valid_under_faults, a_stored_history_is_checked_again, runs_only_on_request_and_from_version_12)
+    main(is_valid_under_faults, a_stored_history_is_checked_again, runs_only_on_request_and_from_version_12, seconds=FAULT_SECONDS + 1100)
