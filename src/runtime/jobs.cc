@@ -24,7 +24,7 @@ constexpr Duration kWatchdogInterval = 5s;
 
 std::string_view NameOf(JobKind kind) {
   constexpr std::array<std::string_view, kJobKinds> kNames = {
-      "expiry",     "purge",  "retention", "intent_resolution", "repair", "scrub", "backfill",
+      "expiry",     "purge",  "retention", "intent_resolution", "repair",  "scrub", "backfill",
       "statistics", "backup", "move",      "statement",         "delivery"};
   return kNames[static_cast<std::size_t>(kind)];
 }
