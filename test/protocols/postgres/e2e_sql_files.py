@@ -113,6 +113,9 @@ def bad_input_names_its_line_and_cause(demo):
             ("a.csv", "", ", format => 'parquet'", "22023", "jsonl"), ("a.csv", "", ", delimiter => '\\t'", "22023", "E'\\t'"),
             ("a.csv", "", ", delimiter => '\"'", "22023", "different"), ("a.csv", "", ", encoding => 'none'", "22023", "none")]:
         sql.fails(f"SELECT * FROM coterie.files({bucket.put(key, data)}{options}) AS f(id int, name text)", state, *words)
+    # A header that was not split, or a title, must not be taken for columns in the listed order.
+    for data, columns in [("id;name\n1;a\n", "name text"), ("Report,\nid,name\n1,a\n", "id text, name text")]:
+        sql.fails(f"SELECT * FROM coterie.files({bucket.put('a.csv', data)}, header => true) AS f({columns})", "22P04")
     url = bucket.put("negative.csv", "-1\n")
     sql("CREATE DOMAIN positive AS int CHECK (VALUE > 0)")
     sql.fails(f"SELECT * FROM coterie.files({url}) AS f(n positive)", "23514")

@@ -55,6 +55,9 @@ SqlStatus CopyFields::Cut(std::string_view line, const CopyOrder& order) {
 }
 
 void CopyFields::End(std::size_t begin, std::string_view raw, const CopyOrder& order, bool quoted) {
+  // No row or header may have so many, and a line of delimiters would take 24 times its size.
+  constexpr std::size_t kKeptFieldsMax = 65'536;
+  if (fields_.size() == kKeptFieldsMax) return;
   fields_.push_back({begin, bytes_.size(), !quoted && raw == order.null});
 }
 
