@@ -60,9 +60,9 @@ void MakeKeyspaces(Cluster& cluster) {
   cluster.sim().RunFor(3s);
 }
 
-/// They tell of reactors, conditions, quotas, TLS, sites, views and services outside, of sagas that
-/// have ended, and of consumers, queues, backups, SQL, wide columns, files and proxies; of
-/// refusals and long polls; and of RocksDB, scrubbing, segment files and the buffer pool, which
+/// They tell of reactors, conditions, quotas, TLS, sites, views, relays and services outside, of
+/// sagas that have ended, and of consumers, queues, backups, SQL, wide columns, files and proxies;
+/// of refusals and long polls; and of RocksDB, scrubbing, segment files and the buffer pool, which
 /// this simulation does not use.
 constexpr Metric kOfWhatMayNotBe[] = {Metric::kReactorMoves,
                                       Metric::kCondition,
@@ -77,6 +77,9 @@ constexpr Metric kOfWhatMayNotBe[] = {Metric::kReactorMoves,
                                       Metric::kSagasStuck,
                                       Metric::kViewBehind,
                                       Metric::kViewChanges,
+                                      Metric::kRelayDelivered,
+                                      Metric::kRelayBacklogBytes,
+                                      Metric::kRelayUndelivered,
                                       Metric::kConsumerLag,
                                       Metric::kQueueMessages,
                                       Metric::kBackupTime,
