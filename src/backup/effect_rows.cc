@@ -14,9 +14,9 @@ namespace {
 
 /// The keys of consumed offsets begin with it.
 std::string_view ConsumedPrefix() {
-  static const std::string kPrefix =
+  static const std::string prefix =
       relay::ConsumedKey("", "", 0).substr(0, relay::kKeyPrefix.size() + 1);
-  return kPrefix;
+  return prefix;
 }
 
 bool IsRepeatableBatch(std::string_view key) {

@@ -5,6 +5,7 @@
 
 #include <algorithm>
 #include <charconv>
+#include <memory>
 
 #include "base/text.h"
 #include "node/kind/queues.h"
@@ -22,8 +23,9 @@ std::optional<TopicPosition> TopicPosition::Parse(std::string_view text) {
   out.is_built = built == "1";
   while (!text.empty()) {
     const std::string_view number = text::Cut(text, ',');
-    const char* const end = number.data() + number.size();
-    const auto read = std::from_chars(number.data(), end, out.next.emplace_back());
+    const char* const end = std::to_address(number.end());
+    const auto read =
+        std::from_chars(std::to_address(number.begin()), end, out.next.emplace_back());
     if (read.ec != std::errc() || read.ptr != end || out.next.back() < kUnread) return std::nullopt;
   }
   return out;

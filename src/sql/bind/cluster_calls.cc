@@ -154,6 +154,7 @@ SqlResult<ExprPtr> ClusterCallBinder::Bind(RoutineBinder::Written* written) {
   auto positions = PlaceClusterArguments(call, *function);
   if (!positions) return refuse(std::move(positions.error()));
   std::vector<ExprPtr> arguments;
+  arguments.reserve(function->arguments.size());
   for (const Oid type : function->arguments)
     arguments.push_back(Expr::Constant(type == 0 ? type_oid::kText : type, Datum()));
   for (std::size_t i = 0; i < positions->size(); ++i) {

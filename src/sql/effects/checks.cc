@@ -161,7 +161,8 @@ std::uint64_t HashOfTopicRecord(const TopicRecord& record) {
 
 Task<SqlResult<std::optional<std::string>>> LockRelayRow(Execution* x, std::string key,
                                                          txn::IfLocked if_locked) {
-  std::vector<std::string> keys(1, std::move(key));
+  std::vector<std::string> keys;
+  keys.push_back(std::move(key));
   COT_CO_ASSIGN(const Work::Held held,
                 co_await LockKeys(x, std::move(keys), txn::LockMode::kExclusive, if_locked));
   if (held.empty()) co_return std::optional<std::string>();
