@@ -9,8 +9,6 @@
 namespace coterie::check {
 namespace {
 
-using enum Call::Outcome;
-
 // The calls of ValidPipeline.
 enum PipelineCall : std::uint8_t {
   kProducer,
@@ -66,10 +64,10 @@ Trace ValidPipeline() {
     call.process = static_cast<std::uint64_t>(index);
     call.invoke_ns = 10 * index++;
     call.return_ns = call.invoke_ns + 5;
-    call.outcome = kOk;
+    call.outcome = Call::Outcome::kOk;
   }
-  trace[kAborted].outcome = kFailed;
-  trace[kUndecided].outcome = kUnknown;
+  trace[kAborted].outcome = Call::Outcome::kFailed;
+  trace[kUndecided].outcome = Call::Outcome::kUnknown;
   return trace;
 }
 
@@ -129,7 +127,8 @@ TEST(CheckPipeline, RowsPrecedeRecordsAndShareTheirFate) {
   EXPECT_EQ(rows(kFinalLookUp, {11, 12, 13}), "aborted");
   // The row decides the unknown outcome: the record is due, and the input was consumed again.
   EXPECT_EQ(rows(kFinalLookUp, {12, 13, 15}), "duplicate lost");
-  EXPECT_EQ(PipelineVerdict([](Trace& trace) { trace[kSecond].outcome = kUnknown; }), "ok");
+  EXPECT_EQ(PipelineVerdict([](Trace& trace) { trace[kSecond].outcome = Call::Outcome::kUnknown; }),
+            "ok");
 }
 
 TEST(CheckPipeline, OneCommittedTransactionConsumesEachInput) {
@@ -153,10 +152,12 @@ TEST(CheckPipeline, OneCommittedTransactionConsumesEachInput) {
 
 TEST(CheckPipeline, IsUndecidedWithoutTheFinalCalls) {
   for (const PipelineCall call : {kFinalLookUp, kFinalRead})
-    EXPECT_EQ(PipelineVerdict([call](Trace& trace) { trace[call].outcome = kFailed; }), "unknown");
+    EXPECT_EQ(
+        PipelineVerdict([call](Trace& trace) { trace[call].outcome = Call::Outcome::kFailed; }),
+        "unknown");
   EXPECT_EQ(PipelineVerdict([](Trace& trace) {
               trace[kSecond].actions[0] = Consuming({}, {});
-              trace[kDrain].outcome = kFailed;
+              trace[kDrain].outcome = Call::Outcome::kFailed;
             }),
             "unknown");
   EXPECT_FALSE(CheckPipeline({}, "serializable", [] { return false; }));
