@@ -28,7 +28,7 @@ AREA_SOURCES = {
     "kafka": "src/(door/kafka|(model|service)/streams)/",
     "mesh": "src/(mesh|door/(consul|dns|xds)|service/mesh)/",
     "operations": "src/(cli|client|health|keyspace|membership|node|placement|server|storage)/",
-    "postgres": "src/(sql|door/postgres|txn|model/ranges|service/(txn|views))/|test/sql/",
+    "postgres": "src/(sql|door/postgres|txn|model/ranges|service/(relay|txn|views))/|test/sql/",
     "queues": "src/(door/queues|(model|service)/streams)/",
     "redis": "src/(import|(door|model|service)/redis|model/kv)/",
     "replication": "src/(clock|consensus|crdt|model/(cells|proven)|net|node|replication|session|storage)/|test/judge/",
