@@ -4,7 +4,7 @@ set(sql_types_sources
     aggregates.cc aggregates_collect.cc aggregates_statistics.cc array_text.cc arrays.cc binary_form.cc bit_strings.cc byte_text.cc bytes.cc calendar.cc casts.cc
     catalog_words.cc characters.cc coercion.cc compare.cc comparisons.cc date_parse.cc date_phrases.cc date_text.cc degrees.cc enums.cc error.cc function_table.cc
     identifier_parts.cc integers.cc interval_parse.cc interval_text.cc intervals.cc json_access.cc json_building.cc json_changes.cc
-    json_keys.cc json_parse.cc json_print.cc json_records.cc json_subscripts.cc json_walk.cc key_parts.cc keys.cc letter_case.cc money.cc number_format.cc
+    json_keys.cc json_parse.cc json_print.cc json_records.cc json_subscripts.cc json_walk.cc jsonb_writer.cc key_parts.cc keys.cc letter_case.cc money.cc number_format.cc
     number_template.cc numeric.cc numeric_binary.cc numeric_functions.cc numeric_series.cc numeric_text.cc ordered_sets.cc patterns.cc pg_lsn.cc polymorphic.cc
     quoting.cc real_text.cc reals.cc record_comparisons.cc record_text.cc reg_names.cc regex.cc regex_classes.cc regex_functions.cc resolve.cc series.cc
     size_functions.cc subscripts.cc text_form.cc texts.cc tid.cc time_arithmetic.cc time_casts.cc time_comparisons.cc time_fields.cc time_format.cc time_making.cc

@@ -5,6 +5,7 @@
 #include "sql/types/arrays.h"
 #include "sql/types/json.h"
 #include "sql/types/json_value.h"
+#include "sql/types/jsonb_writer.h"
 #include "sql/types/names.h"
 #include "sql/types/times.h"
 #include "sql/types/type_methods.h"
@@ -116,7 +117,7 @@ void Append(Oid type, const Datum& value, const CallContext& context, std::strin
 }
 
 SqlResult<Datum> AsJsonb(const std::string& json) {
-  return Then(ParseJsonb(json), [](const Json& value) { return Datum(PrintJsonb(value)); });
+  return Then(CanonicalJsonb(json), [](std::string jsonb) { return Datum(std::move(jsonb)); });
 }
 
 SqlStatus AppendKey(Oid type, const Datum& value, const CallContext& context, std::string& out) {

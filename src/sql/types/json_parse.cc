@@ -4,6 +4,7 @@
 #include "base/utf8.h"
 #include "sql/types/json.h"
 #include "sql/types/json_limits.h"
+#include "sql/types/jsonb_writer.h"
 #include "sql/types/numeric.h"
 #include "sql/types/text_search.h"
 #include "sql/types/texts.h"
@@ -22,7 +23,9 @@ bool IsDigit(char c) { return c >= '0' && c <= '9'; }
 /// One value after the other; where no tree is wanted, it only checks.
 class Parser {
  public:
-  explicit Parser(std::string_view text) : rest_(text) {}
+  /// A `writer` takes the values instead of their containers, which stay empty.
+  explicit Parser(std::string_view text, JsonbWriter* writer = nullptr)
+      : rest_(text), writer_(writer) {}
 
   /// The containers that are open are kept in `open_`, so deep nesting takes no stack.
   SqlStatus Whole(Json* out) {
@@ -31,7 +34,11 @@ class Parser {
     do {
       const std::size_t depth = open_.size();
       if (auto read = BeginValue(value); !read) return read;
-      if (open_.size() > depth) continue;
+      if (open_.size() > depth) {
+        if (writer_ != nullptr) writer_->Open(value.kind);
+        continue;
+      }
+      if (writer_ != nullptr) writer_->AddValue(value);
       if (auto read = EndValue(value); !read) return read;
     } while (!open_.empty());
     SkipBlanks();
@@ -77,11 +84,13 @@ class Parser {
     while (!open_.empty()) {
       Json& container = open_.back();
       const bool object = container.kind == Json::Kind::kObject;
-      if (build_) container.items.push_back(std::exchange(value, {}));
+      if (build_ && writer_ == nullptr) container.items.push_back(std::exchange(value, {}));
       if (!TakenEnd(container)) {
+        if (writer_ != nullptr) writer_->AddComma();
         if (Taken(',')) return {};
         return Unexpected(object ? "Expected \",\" or \"}\"" : "Expected \",\" or \"]\"");
       }
+      if (writer_ != nullptr) writer_->Close(container.kind);
       if (object) Normalize(container);
       value = std::move(container);
       open_.pop_back();
@@ -99,7 +108,11 @@ class Parser {
     if (!rest_.starts_with('"')) return Unexpected("Expected string");
     Json key;
     if (auto read = String(build_ ? &key : nullptr); !read) return read;
-    if (build_) open_.back().keys.push_back(std::move(key.text));
+    if (writer_ != nullptr) {
+      writer_->AddKey(key.text);
+    } else if (build_) {
+      open_.back().keys.push_back(std::move(key.text));
+    }
     SkipBlanks();
     if (!Taken(':')) return Unexpected("Expected \":\"");
     return {};
@@ -208,6 +221,7 @@ class Parser {
   }
 
   std::string_view rest_;
+  JsonbWriter* const writer_;
   bool build_ = false;
   std::vector<Json> open_;
   std::size_t values_ = 0, number_bytes_ = 0;
@@ -235,6 +249,16 @@ SqlResult<Json> ParseJsonb(std::string_view text) {
   if (auto read = Parser(text).Whole(&value); !read)
     return std::unexpected(std::move(read.error()));
   return value;
+}
+
+SqlResult<std::string> CanonicalJsonb(std::string_view text) {
+  if (text.size() >= JsonbWriter::kInputBytesMax)
+    return Refuse(state::kTooLarge, "jsonb value is too large");
+  JsonbWriter writer;
+  Json last;
+  if (auto read = Parser(text, &writer).Whole(&last); !read)
+    return std::unexpected(std::move(read.error()));
+  return writer.Finish();
 }
 
 SqlResult<std::string> ReadJsonString(std::string_view quoted) {

@@ -24,19 +24,22 @@ class JsonPopulator {
       return Refuse(state::kBadParameter, fmt::format("cannot call populate_composite on {}",
                                                       kind == '[' ? "an array" : "a scalar"));
     }
-    std::map<std::string, std::string_view> members;
-    for (JsonWalk walk(json); walk.Next();) {
-      COT_ASSIGN(std::string key, ReadJsonString(walk.key()));
-      members[std::move(key)] = walk.value();
-    }
     const std::vector<Field>& fields = shape.fields();
+    // Only the fields' members are kept, since the object may have millions.
+    std::map<std::string_view, std::string_view> members;
+    for (const Field& field : fields) members[field.name];
+    for (JsonWalk walk(json); walk.Next();) {
+      COT_ASSIGN(const std::string key, ReadJsonString(walk.key()));
+      if (const auto member = members.find(key); member != members.end())
+        member->second = walk.value();
+    }
     const bool has_base = !base.is_null() && base.array().elements.size() == fields.size();
     Row values = has_base ? base.array().elements : Row(fields.size());
     for (std::size_t i = 0; i < fields.size(); ++i) {
-      const auto member = members.find(fields[i].name);
-      if (member == members.end()) continue;
+      const std::string_view member = members[fields[i].name];
+      if (member.empty()) continue;
       const TypeRef type{.type = fields[i].type, .modifier = fields[i].modifier};
-      COT_ASSIGN(values[i], ReadValue(type, values[i], member->second, depth + 1));
+      COT_ASSIGN(values[i], ReadValue(type, values[i], member, depth + 1));
     }
     return shape.Record(std::move(values));
   }

@@ -6,6 +6,7 @@
 #include "sql/types/enums.h"
 #include "sql/types/forms.h"
 #include "sql/types/json.h"
+#include "sql/types/jsonb_writer.h"
 #include "sql/types/money.h"
 #include "sql/types/names.h"
 #include "sql/types/numeric.h"
@@ -82,7 +83,7 @@ SqlResult<Datum> CheckedTextDatum(Oid type, std::int32_t modifier, std::string_v
 SqlResult<Datum> JsonFromText(Oid type, std::string_view text) {
   if (auto checked = CheckText(text); !checked) return std::unexpected(std::move(checked.error()));
   if (type == type_oid::kJsonb) {
-    return Then(ParseJsonb(text), [](const Json& value) { return Datum(PrintJsonb(value)); });
+    return Then(CanonicalJsonb(text), [](std::string jsonb) { return Datum(std::move(jsonb)); });
   }
   if (auto checked = CheckJson(text); !checked) return std::unexpected(std::move(checked.error()));
   return Datum::Text(text);
