@@ -10,6 +10,7 @@
 #include "base/feature.h"
 #include "service/relay/layout.h"
 #include "service/relay/relay_client.h"
+#include "sql/external/batch_inflater.h"
 #include "sql/run/lock_keys.h"
 #include "sql/state/rights.h"
 #include "sql/state/session_state.h"
@@ -98,11 +99,14 @@ SqlResult<std::uint32_t> CheckPartitionOf(const node::StreamInfo& topic, std::in
 Task<SqlResult<TopicPage>> ReadPageInStatement(Execution* x, node::StreamPartition partition,
                                                std::int64_t from, std::size_t bytes) {
   COT_CO_TRY(x->session.CheckRunning());
-  Result<TopicPage> page = co_await ReadTopicPage(ServicesOfEffects(*x).queues, partition, from,
-                                                  bytes, EffectDeadline(*x));
+  BatchInflater inflater(x->world, x->session.memory);
+  Result<TopicPage> page = co_await ReadTopicPage(ServicesOfEffects(*x).queues, &inflater,
+                                                  partition, from, bytes, EffectDeadline(*x));
   if (page) co_return std::move(*page);
   // A read has no effect, so its failure must not pass for an unknown commit.
   page.error().outcome = Outcome::kNotApplied;
+  if (SqlError error = ErrorOf(page.error()); error.state == "53200")
+    co_return std::unexpected(std::move(error));
   co_return std::unexpected(
       SqlError{.state = page.error().code == ErrorCode::kNoStream ? "42704" : "58000",
                .message = fmt::format("could not read partition {} of topic \"{}\"",

@@ -10,6 +10,7 @@
 #include "keyspace/traits.h"
 #include "node/kind/stream_admin.h"
 #include "service/views/topic_position.h"
+#include "sql/external/batch_inflater.h"
 #include "sql/external/topic_records.h"
 #include "sql/types/texts.h"
 
@@ -27,7 +28,11 @@ constexpr Duration kViewedTopicTimeout = 5s;
 class TopicRows final : public RowSource {
  public:
   TopicRows(const node::ViewHost& host, std::string topic, TopicPosition position)
-      : host_(host), topic_(std::move(topic)), position_(std::move(position)) {}
+      : host_(host),
+        topic_(std::move(topic)),
+        position_(std::move(position)),
+        inflater_(*host.world,
+                  runtime::MemoryAccount(*host.world, runtime::MemoryConsumer::kBackground)) {}
 
   Task<Result<RowPage>> Next(Instant until) override {
     if (partition_ == 0 && !end_) COT_CO_TRY(co_await BeginPass(until));
@@ -82,11 +87,12 @@ class TopicRows final : public RowSource {
     co_return Ok();
   }
 
-  Task<Result<TopicPage>> ReadFrom(std::int64_t offset) const {
+  Task<Result<TopicPage>> ReadFrom(std::int64_t offset) {
     constexpr std::size_t kFetchBytes = 256U << 10U;
     COT_CO_TRY(FindSameTopic());
-    co_return co_await ReadTopicPage(host_.queues, {.stream = topic_, .number = partition_}, offset,
-                                     kFetchBytes, host_.world->Now() + kViewedTopicTimeout);
+    co_return co_await ReadTopicPage(host_.queues, &inflater_,
+                                     {.stream = topic_, .number = partition_}, offset, kFetchBytes,
+                                     host_.world->Now() + kViewedTopicTimeout);
   }
 
   Task<Status> Fetch() {
@@ -116,6 +122,7 @@ class TopicRows final : public RowSource {
   const node::ViewHost& host_;
   const std::string topic_;
   TopicPosition position_;
+  BatchInflater inflater_;
   bool has_begun_ = false;
   bool is_idle_ = false;  // the pass has found nothing so far
   std::uint32_t partition_ = 0;
