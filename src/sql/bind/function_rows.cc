@@ -11,6 +11,7 @@
 #include "sql/bind/routine_inliner.h"
 #include "sql/catalog/routines.h"
 #include "sql/expr/result_fields.h"
+#include "sql/expr/type_checks.h"
 #include "sql/parse/fields.h"
 #include "sql/scoped_assign.h"
 #include "sql/types/names.h"
@@ -72,6 +73,12 @@ std::string OutParameterOf(const Expr& call) {
 
 bool IsStreamedCall(const Expr& call) {
   return call.kind == Expr::Kind::kSession && call.session->open != nullptr;
+}
+
+std::shared_ptr<const std::vector<std::string>> NamesOfFields(const RowShape& shape) {
+  auto names = std::make_shared<std::vector<std::string>>();
+  for (const Field& field : shape.fields()) names->push_back(field.name);
+  return names;
 }
 
 /// (record, a record of the types that a column definition list names)
@@ -176,6 +183,22 @@ class FunctionRowsBinder {
     return std::make_shared<const RowShape>(std::move(fields));
   }
 
+  /// Lets the scan spread the fields of a streamed call (SpreadFieldsOf), and check their domains.
+  SqlStatus PrepareStream(Call* call) {
+    const std::vector<Field>& fields = call->shape->fields();
+    TypeChecks checks;
+    for (std::size_t i = 0; i < fields.size(); ++i) {
+      COT_ASSIGN(const ExprPtr checked, binder_.CheckInput(Expr::Slot(0, fields[i].type)));
+      if (checked->checks != nullptr) checks.fields.emplace_back(i, checked->checks);
+    }
+    call->value = std::make_shared<Expr>(*call->value);
+    call->value->modifier = binder_.session_.record_types.ModifierOf(fields);
+    call->value->names = NamesOfFields(*call->shape);
+    if (!checks.fields.empty())
+      call->value->checks = std::make_shared<const TypeChecks>(std::move(checks));
+    return {};
+  }
+
   SqlStatus Define(Nodes definitions, Call* call) {
     const Expr& value = *call->value;
     const bool has_outputs = value.routine != nullptr   ? !value.routine->columns.empty()
@@ -193,11 +216,7 @@ class FunctionRowsBinder {
           definitions[0]->column_def->location);
     }
     COT_ASSIGN(call->shape, ShapeOfDefinitions(definitions));
-    if (IsStreamedCall(value)) {
-      call->value = std::make_shared<Expr>(value);
-      call->value->modifier = binder_.session_.record_types.ModifierOf(call->shape->fields());
-      return {};
-    }
+    if (IsStreamedCall(value)) return PrepareStream(call);
     if (value.routine == nullptr) {
       COT_ASSIGN(call->value, WithRecordShape(call->value, call->shape));
       call->checked = true;
@@ -221,6 +240,7 @@ class FunctionRowsBinder {
     COT_ASSIGN(call.value, binder_.Settle(std::move(call.value)));
     if (!written.definitions.empty()) return Define(written.definitions, &call);
     call.shape = binder_.FieldsOf(call.value->type, call.value->modifier);
+    if (call.shape != nullptr && IsStreamedCall(*call.value)) return PrepareStream(&call);
     if (call.shape != nullptr || call.value->type != type_oid::kRecord) return {};
     return binder_.Refuse("42601",
                           "a column definition list is required for functions returning \"record\"",
@@ -249,12 +269,13 @@ class FunctionRowsBinder {
   SqlStatus SelectFields(const Call& call, ColumnId whole, std::span<const VisibleColumn> columns) {
     ExprPtr record = Expr::Slot(whole, call.value->type, call.value->modifier, call.name);
     if (call.checked) record = WithCheckedFields(std::move(record), *call.shape);
+    record->names = NamesOfFields(*call.shape);
     for (std::size_t i = 0; i < columns.size(); ++i) {
       const Expr& column = *columns[i].value;
       ExprPtr field = Expr::Make(Expr::Kind::kField, column.type, {record});
       field->place.slot = static_cast<int>(i);
       field->modifier = column.modifier;
-      if (IsJsonRecordCall(*call.value) || IsStreamedCall(*call.value)) {
+      if (IsJsonRecordCall(*call.value)) {
         COT_ASSIGN(field, binder_.CheckInput(std::move(field)));
       }
       field_columns_.push_back(column.place.slot);

@@ -2,6 +2,7 @@
 #include <fmt/format.h>
 #include <algorithm>
 #include <utility>
+#include "sql/catalog/session_function.h"
 #include "sql/catalog/set_functions.h"
 #include "sql/expr/routine_call.h"
 #include "sql/types/type.h"
@@ -10,6 +11,8 @@ namespace coterie::sql {
 
 std::size_t SpreadFieldsOf(const Expr& call) {
   if (call.routine != nullptr) return ReturnsSet(call) ? call.routine->columns.size() : 0;
+  if (call.kind == Expr::Kind::kSession && call.session->open != nullptr && call.names != nullptr)
+    return call.names->size();
   if (call.kind != Expr::Kind::kCall || call.type != type_oid::kRecord) return 0;
   return RecordFieldsOf(call.type, RecordModifierOf(call.call)).size();
 }

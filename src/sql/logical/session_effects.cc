@@ -67,6 +67,11 @@ void SessionEffects::Add(std::span<const ExprPtr> expressions) {
       Add(*e->routine->function);
     } else if (e->session != nullptr) {
       AddBuiltInCall(*e);
+      // A streamed call checks the domains of its columns.
+      for (std::size_t i = 0; e->checks != nullptr && i < e->checks->fields.size(); ++i) {
+        for (const TypeChecks::Constraint& one : e->checks->fields[i].second->constraints)
+          Add(one.holds);
+      }
     } else if (e->checks != nullptr) {
       for (const TypeChecks::Constraint& one : e->checks->constraints) Add(one.holds);
     } else if (e->query != nullptr) {

@@ -2,7 +2,7 @@ coterie_library(coterie_sql_run
   SOURCES analyze.cc constant_execution.cc costly_calls.cc current_row.cc evaluate.cc execution.cc extensions.cc foreign_keys.cc
           function_scan.cc group.cc inner.cc inserter.cc key_spans.cc large_rows.cc lock_keys.cc locking.cc modify.cc open_plan.cc profile.cc routine.cc
           row_identity.cc row_locks.cc rows.cc scan.cc session_functions.cc session_records.cc set_operation.cc shared.cc shared_functions.cc sort.cc
-          sort_prefix.cc sql_function.cc statement_budget.cc subquery_cache.cc table_stream.cc table_writer.cc text_search.cc uniqueness.cc
+          sort_prefix.cc sql_function.cc statement_budget.cc streamed_call.cc subquery_cache.cc table_stream.cc table_writer.cc text_search.cc uniqueness.cc
           window.cc aggregate/group_input.cc aggregate/group_states.cc aggregate/running_aggregate.cc aggregate/sorted_group.cc
           aggregate/user_aggregate_state.cc constraints/conditional_keys.cc constraints/deferrable_unique.cc constraints/deferred_keys.cc
           constraints/exclusion.cc constraints/exclusion_layout.cc constraints/foreign_key_parts.cc constraints/parent_checks.cc constraints/postponed_keys.cc constraints/set_constraints.cc

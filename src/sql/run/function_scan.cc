@@ -10,6 +10,7 @@
 #include "sql/run/routine.h"
 #include "sql/run/sql_function.h"
 #include "sql/run/step_cursors.h"
+#include "sql/run/streamed_call.h"
 #include "sql/types/type.h"
 
 namespace coterie::sql {
@@ -27,10 +28,11 @@ class Elements {
   /// See SpreadFieldsOf.
   std::size_t spread() const { return spread_; }
 
-  /// `in_from` false: it is in a select list.
-  Task<SqlStatus> Begin(Frame frame, bool in_from, Memory* memory) {
+  /// `in_from` false: it is in a select list. `is_correlated`: see HasCorrelatedCondition.
+  Task<SqlStatus> Begin(Frame frame, bool in_from, bool is_correlated, Memory* memory) {
     if (call_.routine != nullptr && ReturnsSet(call_)) co_return co_await Invoke(frame, in_from);
-    if (call_.session != nullptr && call_.session->open != nullptr) co_return co_await Open(frame);
+    if (call_.session != nullptr && call_.session->open != nullptr)
+      co_return co_await Open(frame, is_correlated);
     const bool set = ReturnsSet(call_);
     // What consumes must not do so again when its scan starts over.
     const bool once =
@@ -118,16 +120,11 @@ class Elements {
     return std::ranges::all_of(call_.arguments, is_fixed);
   }
 
-  Task<SqlStatus> Open(Frame frame) {
-    RowShapePtr shape = x_.session.record_types.ShapeOf(call_.modifier);
-    if (shape == nullptr) {
-      co_return Refuse("42601",
-                       fmt::format("{} must be called in FROM, with a column definition list",
-                                   call_.session->name));
-    }
+  Task<SqlStatus> Open(Frame frame, bool is_correlated) {
     Row arguments;
     COT_CO_TRY(co_await x_.Compute(&call_.arguments, frame, &arguments));
-    stream_ = call_.session->open(std::move(arguments), std::move(shape), x_);
+    COT_CO_ASSIGN(stream_,
+                  OpenStreamedCall(call_, std::move(arguments), is_correlated && !IsLateral(), x_));
     co_return SqlStatus();
   }
   Task<SqlStatus> ReadStream(std::size_t count) {
@@ -199,7 +196,8 @@ class FunctionCursor final : public Cursor {
   Task<SqlResult<Batch>> Next(std::size_t want) override {
     if (!std::exchange(begun_, true)) {
       for (Elements& call : calls_)
-        COT_CO_TRY(co_await call.Begin(frame_, plan_.slots.empty(), &memory_));
+        COT_CO_TRY(
+            co_await call.Begin(frame_, plan_.slots.empty(), HasCorrelatedCondition(), &memory_));
     }
     for (bool more = true; more;) {
       Batch out;
@@ -221,6 +219,17 @@ class FunctionCursor final : public Cursor {
   }
 
  private:
+  /// Whether the condition looks at other rows, for each of which the scan starts over.
+  bool HasCorrelatedCondition() const {
+    bool found = false;
+    const auto visit = [&found, &own = plan_.places](Place place) {
+      found =
+          found || place.depth > 0 || place.slot < own.first || place.slot >= own.first + own.count;
+    };
+    for (const ExprPtr& one : plan_.condition) ForEachPlace(*one, visit);
+    return found && plan_.slots.empty();
+  }
+
   /// Puts the call's next result into `places`, or NULLs. False: there is none.
   SqlResult<bool> Take(Elements& call, const Expr& expression, std::span<Datum> places) {
     std::ranges::fill(places, Datum());
