@@ -9,6 +9,7 @@
 #include <string>
 
 #include "net/http_call.h"
+#include "net/timed_stream.h"
 #include "runtime/scope.h"
 #include "server/testing/cluster.h"
 
@@ -362,6 +363,35 @@ TEST(FilesSim, RenameIsAtomic) {
     run.Disturb(6, std::bind_front(RenameOrList, &renames));
     EXPECT_GT(renames, 50);
   }
+}
+
+/// For 11 minutes it completes no frame, like a SQL export whose query finds no row.
+Task<Result<std::string>> PutWithPause(World* world) {
+  constexpr std::size_t kBeforePause = 3U << 20U;
+  constexpr std::size_t kTrickled = 66;
+  const runtime::Address node{"10.0.0.1", 9000};
+  COT_CO_ASSIGN(auto stream, co_await world->network().Connect(node, 10s));
+  net::TimedStream connection(world->executor(), std::move(stream), 60s);
+  COT_CO_TRY(co_await connection.Write(
+      fmt::format("PUT /xor-2-1/slow HTTP/1.1\r\nHost: 10.0.0.1\r\nContent-Length: {}\r\n\r\n{}",
+                  kBeforePause + kTrickled, std::string(kBeforePause, 'x'))));
+  for (std::size_t i = 0; i < kTrickled; ++i) {
+    co_await runtime::Sleep(world->executor(), 10s);
+    COT_CO_TRY(co_await connection.Write("x"));
+  }
+  co_return co_await connection.Read(std::string_view("HTTP/1.1 200").size());
+}
+
+Task<void> CheckPutWithPause(World* world) {
+  const Result<std::string> status = co_await PutWithPause(world);
+  EXPECT_EQ(status ? *status : Describe(status.error()), "HTTP/1.1 200");
+}
+
+TEST(FilesSim, AnUploadMayPause) {
+  FilesRun run(1);
+  runtime::Simulation& sim = run.cluster().sim();
+  sim.Start(run.cluster().client(), [](World& world) { return CheckPutWithPause(&world); });
+  EXPECT_TRUE(sim.RunUntil([&] { return sim.finished(run.cluster().client()); }, 900s));
 }
 
 }  // namespace

@@ -12,6 +12,9 @@ namespace {
 
 /// The other node may itself be waiting for a slow client.
 constexpr Duration kServerTimeout = std::chrono::minutes(10);
+/// Between the frames of a write, as long as an upload's lease lasts: the rows of a SQL export may
+/// come at any pace. TCP's keepalive notices a sender that has vanished.
+constexpr Duration kNextFrameTimeout = std::chrono::hours(6);
 
 Task<Status> SendNumber(net::TimedStream* connection, std::size_t number) {
   std::string bytes;
@@ -45,9 +48,11 @@ Task<Status> ServeWrite(Service* service, net::TimedStream* connection, Fragment
   // Without an acknowledgement the sender learns of a full disk while it can still choose again.
   if (pipeline.failed()) co_return Fail(ErrorCode::kIo);
   COT_CO_TRY(co_await SendNumber(connection, 0));
+  connection->set_timeout(kNextFrameTimeout);
   for (std::uint32_t number = 0; !pipeline.failed(); ++number) {
     COT_CO_ASSIGN(std::string frame, co_await ReceiveMessage(connection));
     if (frame.empty()) {
+      connection->set_timeout(kServerTimeout);
       const std::uint32_t durable = co_await pipeline.Seal();
       co_return co_await SendNumber(connection, durable);
     }
