@@ -2,6 +2,7 @@
 """An outbox publishes each committed insert with its inserted values and in its order, as Debezium does from PostgreSQL's log."""
 
 import io
+import json
 
 import psycopg2
 
@@ -39,8 +40,8 @@ class Outbox:
         claim(read.code == 0 and new == wanted, why, len(new), new[:20], read.err)
 
 
-def connect(demo):
-    connection = psycopg2.connect(host=demo.nodes["n1"]["address"], user="postgres", dbname="postgres")
+def connect(demo, dbname="postgres"):
+    connection = psycopg2.connect(host=demo.nodes["n1"]["address"], user="postgres", dbname=dbname)
     connection.autocommit = True
     return connection.cursor()
 
@@ -128,6 +129,83 @@ def rebuilds(demo):
     claim(box.warnings('ALTER TABLE @ RESET (coterie_outbox."@")', "INSERT INTO @ VALUES (1)") == "", "RESET stops that log")
 
 
+def records(demo, topic):
+    read = run("kcat", "-b", f"{demo.nodes['n1']['address']}:9092", "-C", "-t", topic, "-o", "beginning", "-e", "-q")
+    claim(read.code == 0, f"{topic} is read", read)
+    return read.out.split()
+
+
+def await_backlog(demo, keyspace):
+    def jobs():
+        return json.loads(demo.admin_request("n1", "/jobs?all=1"))["jobs"]
+    wait_for(f"the relay of {keyspace} has a backlog",
+             lambda: any(job["subject"] == f"relay of {keyspace}" and job["backlog"] for job in jobs()), evidence=jobs)
+
+
+def started_outbox(demo, name):
+    box = Outbox(demo, name)
+    box.create_view()
+    box.run("INSERT INTO @ VALUES (0, '0')")
+    box.publishes(["0"], "the outbox has its topic")
+    return box
+
+
+def drops_deliver_first():
+    with DemoCluster(nodes=1) as demo:
+        kept, lost, admin = started_outbox(demo, "kept"), started_outbox(demo, "lost"), connect(demo)
+        does(demo, "stream", "create", "direct", "--partitions", 1)
+        for name in ("patient", "hasty", "unused"):
+            admin.execute(f"CREATE DATABASE {name}")
+        with demo.jobs_paused("streams"):
+            for box in (kept, lost):
+                box.run("INSERT INTO @ VALUES (1, '1')")
+                await_backlog(demo, box.name)
+            kept.run("INSERT INTO @ SELECT n, n FROM generate_series(2, 99) n")  # these wait in the table
+            for name in ("patient", "hasty"):
+                connect(demo, name).execute(f"SELECT coterie.publish('direct', '{name}')")
+            for words in (("view", "drop", "kept"), ("keyspace", "drop", "patient", "--yes")):
+                done = demo.coterie(*words)
+                claim(done.code != 0 and "not yet delivered" in done.err and "--force" in done.err, f"{words} is refused", done)
+            does(demo, "view", "drop", "lost", "--force")
+            does(demo, "keyspace", "drop", "hasty", "--yes", "--force", "--keep-grants")
+            does(demo, "keyspace", "drop", "unused", "--yes")
+        wait_for("the view can be dropped", lambda: demo.coterie("view", "drop", "kept").code == 0)
+        wait_for("the keyspace can be dropped", lambda: demo.coterie("keyspace", "drop", "patient", "--yes").code == 0)
+        claim(records(demo, "outbox.event.kept") == [str(n) for n in range(100)], "the view has published all its rows")
+        claim("patient" in records(demo, "direct"), "the database's record is delivered")
+
+
+def refused_records_are_listed():
+    with DemoCluster(nodes=1) as demo:
+        box = started_outbox(demo, "refused")
+        with demo.jobs_paused("streams"):
+            box.run("INSERT INTO @ VALUES (1, 'orphan')")
+            await_backlog(demo, box.name)
+            does(demo, "stream", "drop", "outbox.event.refused")
+        view = connect(demo, box.name)
+
+        def undelivered():
+            view.execute("SELECT destination, convert_from(value, 'UTF8') FROM coterie.undelivered()")
+            return view.fetchall()
+        listed = wait_for("the record is listed", undelivered)
+        claim(listed == [("outbox.event.refused", "orphan")], "the view's keyspace lists it", listed)
+        box.run("INSERT INTO @ VALUES (2, 'next')")
+        box.publishes(["next"], "the view goes on")
+        view.execute("SELECT coterie.redeliver()")
+        wait_for("it is sent again", lambda: records(demo, "outbox.event.refused") == ["next", "orphan"])
+
+
+def a_keyspace_without_quorum_can_be_dropped():
+    with DemoCluster(nodes=3) as demo:
+        wait_for("version 12 is active", lambda: json.loads(demo.admin_request("n1", "/status"))["active_version"] >= 12)
+        does(demo, "keyspace", "create", "frail", "--replication", "raft", "--partition", "range", "--replicas", 1)
+        replica, = json.loads(demo.admin_request("n1", "/keyspaces/frail"))["shards"][0]["replicas"]
+        does(demo, "fault", "kill", replica["name"])
+        demo.settled(without=replica["name"])
+        does(demo, "keyspace", "drop", "frail", "--yes")
+        claim("frail" not in does(demo, "keyspace", "list"), "it is gone without --force")
+
+
 def outboxes():
     with DemoCluster(nodes=1) as demo:
         box = Outbox(demo, "letters")
@@ -140,4 +218,4 @@ def outboxes():
         restart(box)
 
 
-main(outboxes)
+main(outboxes, drops_deliver_first, refused_records_are_listed, a_keyspace_without_quorum_can_be_dropped)

@@ -33,6 +33,7 @@ struct ViewOptions {
   std::string after;
   bool or_source = false;
   bool lag = false;
+  bool force = false;
   std::uint32_t wait_s = 60;
 };
 
@@ -145,7 +146,8 @@ int Rebuild(const ViewOptions& options) {
 }
 
 int Drop(const ViewOptions& options) {
-  const Result<Json> dropped = Ask(options, "DELETE", "/" + options.name);
+  const Result<Json> dropped =
+      Ask(options, "DELETE", "/" + options.name, "", options.force ? "force=1" : "");
   if (!dropped) return Complain(dropped.error());
   if (options.format == OutputFormat::kJson) fmt::print("{}\n", dropped->ToText());
   return kExitOk;
@@ -219,7 +221,8 @@ Examples:
       "Rebuild a view. Reads use the old rows until the rebuild finishes.", Rebuild, options));
   rebuild.AddOption("--as", options->select, "new query (default: unchanged)");
   waits(rebuild, "seconds to wait for the build to finish");
-  named(AddViewAction(*command, run, "drop", "Drop a view.", Drop, options));
+  named(AddViewAction(*command, run, "drop", "Drop a view.", Drop, options))
+      .AddFlag("--force", options->force, "discard the records that an outbox has yet to deliver");
 }
 
 }  // namespace coterie::cli

@@ -59,6 +59,7 @@ struct KeyspaceOptions {
   std::string history;
   bool strict = false;
   bool keep_grants = false;
+  bool discards_effects = false;
   std::vector<std::string> split_at;
   std::string read_level;
   bool tests = false;
@@ -310,7 +311,9 @@ int Drop(const KeyspaceOptions& options) {
   AdminRequest request{.method = "DELETE",
                        .path = "/keyspaces/" + options.name,
                        .query = options.keep_grants ? "keep_grants=1" : ""};
-  const Result<Json> dropped = AskCluster(options.cluster, std::move(request), kChangePatience);
+  if (options.discards_effects) request.query += request.query.empty() ? "force=1" : "&force=1";
+  // The node may first wait for the delivery of the keyspace's effects.
+  const Result<Json> dropped = AskCluster(options.cluster, std::move(request), 2 * kChangePatience);
   if (!dropped) return ComplainOf(options, dropped.error());
   fmt::print("{}\n", options.format == OutputFormat::kJson
                          ? dropped->ToText()
@@ -562,6 +565,8 @@ void AddKeyspace(Command& app, Run& run) {
                       c.AddFlag("--yes", o.yes, "do not ask for confirmation");
                       c.AddFlag("--keep-grants", o.keep_grants,
                                 "keep its grants for a later keyspace of the same name");
+                      c.AddFlag("--force", o.discards_effects,
+                                "discard the records and events that it has yet to deliver");
                     });
   AddKeyspaceAction(*command, run, "replace",
                     "Drop a keyspace and give its name to another, in one step.", ReplaceWithCopy,

@@ -93,7 +93,8 @@ AdminParts PartsOf(const Host& host) {
           .sagas = host.sagas,
           .outgoing = host.outgoing,
           .encryption = host.encryption,
-          .doors = &host.doors};
+          .doors = &host.doors,
+          .relays = host.relays};
 }
 
 }  // namespace

@@ -30,6 +30,7 @@ class Events;
 class Feeds;
 class Logins;
 class Queues;
+class Relays;
 class RestoreMarks;
 class Sagas;
 class Streams;
@@ -68,6 +69,7 @@ struct AdminParts {
   encryption::NodeEncryption* encryption = nullptr;
   /// Of the whole process, for their counts.
   const std::vector<std::unique_ptr<Door>>* doors = nullptr;
+  node::Relays* relays = nullptr;
 };
 
 struct AdminState;

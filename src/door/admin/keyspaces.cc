@@ -6,6 +6,7 @@
 #include "door/admin/call.h"
 #include "door/admin/cluster_json.h"
 #include "door/admin/key_operations.h"
+#include "door/admin/pending_effects.h"
 #include "door/admin/proven.h"
 #include "door/admin/reply_memory.h"
 #include "keyspace/pbft.h"
@@ -129,6 +130,8 @@ AsyncResponse ListKeyspaces(Call* call) {
 
 AsyncResponse DropKeyspace(Call* call) {
   node::Control& control = *call->parts.control;
+  COT_CO_TRY(
+      co_await AwaitEffectsBeforeDrop(call, call->name(), call->Now() + kDropDeliveryTimeout));
   // Before that version every drop keeps the grants.
   if (call->Query("keep_grants") == "1" &&
       HasFeature(control.map()->active_version, Feature::kDropRevokesGrants)) {

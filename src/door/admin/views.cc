@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <chrono>
 #include <string>
+#include <tuple>
 #include <utility>
 #include <vector>
 
@@ -12,6 +13,7 @@
 #include "base/feature.h"
 #include "base/text.h"
 #include "door/admin/call.h"
+#include "door/admin/pending_effects.h"
 #include "net/grpc_wire.h"
 #include "node/control/apply_alter.h"
 #include "service/views/building.h"
@@ -170,17 +172,33 @@ AsyncResponse BuildView(Call* call, WantedView wanted) {
   co_return JsonReply({{"building", wanted.name}});
 }
 
+/// An outbox hands its relay one step at a time, so further rows may wait in its table. They get
+/// their chance, but only the relay's backlog can refuse the drop.
+Task<void> AwaitOutboxRows(Call* call, view::Definition outbox, Instant until) {
+  if (!DropAwaitsEffects(*call, outbox.name()) || !DropAwaitsEffects(*call, outbox.from(0)))
+    co_return;
+  const Instant began = call->Now();
+  const Result<std::string> stopped = co_await sql::WhyViewStopped(ViewsOf(*call), outbox);
+  if (stopped && stopped->empty())
+    std::ignore = co_await node::AwaitView(ViewsOf(*call), outbox.name(), {.newest = true}, until);
+  call->deadline += call->Now() - began;
+}
+
 /// An outbox's table stops logging after the drop, since a worker would turn that on again.
 Task<Status> DropStoredView(Call* call) {
   const std::vector<std::string> keyspaces = {call->name(), node::BuildingNameOf(call->name())};
   std::vector<std::string> databases;
+  const Instant until = call->Now() + kDropDeliveryTimeout;
   for (const std::string& keyspace : keyspaces) {
     // A view that cannot be read can still be dropped.
     const Instant deadline = call->Now() + ((call->deadline - call->Now()) / 4);
     const auto found = co_await node::FindView(ViewsOf(*call), keyspace, deadline);
-    if (found && sql::IsTableOutbox(found->definition)) {
+    if (!found || found->definition.mode() != view::Definition::OUTBOX) continue;
+    if (sql::IsTableOutbox(found->definition)) {
       databases.push_back(found->definition.from(0));
+      if (keyspace == call->name()) co_await AwaitOutboxRows(call, found->definition, until);
     }
+    COT_CO_TRY(co_await AwaitEffectsBeforeDrop(call, keyspace, until));
   }
   COT_CO_TRY(co_await node::DropView(ControlOf(*call), call->name(), call->deadline));
   for (const std::string& database : databases)
