@@ -26,6 +26,7 @@ from protocols.postgres.external_support import (
     Sql,
     await_version_12,
     enable_authentication,
+    metric,
     small_node,
     stays_within_memory,
 )
@@ -118,7 +119,15 @@ def bad_input_names_its_line_and_cause(demo):
         sql.fails(f"SELECT * FROM coterie.files({bucket.put('a.csv', data)}, header => true) AS f({columns})", "22P04")
     url = bucket.put("negative.csv", "-1\n")
     sql("CREATE DOMAIN positive AS int CHECK (VALUE > 0)")
-    sql.fails(f"SELECT * FROM coterie.files({url}) AS f(n positive)", "23514")
+    sql.fails(f"SELECT * FROM coterie.files({url}) AS f(n positive)", "23514", "s3://bad/negative.csv, line 1, column n")
+    sql("CREATE FUNCTION is_odd(n int) RETURNS bool LANGUAGE plpgsql AS 'BEGIN RETURN n % 2 = 1; END'")
+    sql("CREATE DOMAIN odd AS int NOT NULL CHECK (is_odd(VALUE))")
+    lines = bucket.put("domains.jsonl", '{"n": 1, "all": [1], "even": 1}\n' * 999 + '{"n": 3, "all": [1, 0], "even": 2}\n')
+    sql.gives(f"SELECT sum(n) FROM coterie.files({lines}) AS f(n odd)", [(1002,)])
+    for column, state, line in [('"all" positive[]', "23514", 1000), ("even odd", "23514", 1000), ("absent odd", "23502", 1)]:
+        name = column.split()[0].strip('"')
+        sql.fails(f"SELECT count(*) FROM coterie.files({lines}) AS f(_line bigint, n odd, {column})", state,
+                  f"s3://bad/domains.jsonl, line {line}, column {name}")
     sql.fails(f"SELECT * FROM coterie.files({url}) AS f(n varchar(1))", "22001", "line 1")
     sql.fails(f"SELECT * FROM coterie.files({url}) AS f(n int, _line text)", "42804")
     sql.fails(f"SELECT * FROM coterie.files({url})", "42601", "column definition list")
@@ -235,6 +244,50 @@ def drawn_input_is_read_as_by_postgres(demo):
     claim(outcomes == {str, list}, "some inputs are valid, and some are not")
 
 
+def draw_json(draw, depth=0):
+    """With repeated, unordered and escaped keys."""
+    kind = draw.randrange(4 if depth < 4 else 2)
+    if kind < 2:
+        return draw.choice(["0", "-1.50", "1e3", "true", "null", "[]", "{ }", '"a\\n\\u00e9\\/"', '"}, \\""'])
+    values = [draw_json(draw, depth + 1) for _ in range(draw.randrange(1, 5))]
+    if kind == 2:
+        return f"[{','.join(values)}]"
+    keys = ["", "a", "b", "\\u0061", "\\n", '\\"', "!", "\\u0001", "ab", "a\\\\", "a]", "é", "abc"]
+    return "{" + " ,".join(f'"{draw.choice(keys)}":{value}' for value in values) + "}"
+
+
+def drawn_jsonb_is_written_as_by_postgres(demo):
+    draw, theirs = random.Random(81), sql_peer.connect(os.environ["PGHOST"]).cursor()
+    lines = [draw_json(draw) for _ in range(2000)] + ['{"b":0,"a":' * 1000 + "1" + "}" * 1000]
+    theirs.execute("SELECT line::jsonb::text FROM unnest(%s) line", [lines])
+    url = Bucket(demo, "drawn").put("in.jsonl", "\n".join(lines))
+    Sql(demo).gives(f"SELECT doc::text FROM coterie.files({url}) AS f(doc jsonb)", theirs.fetchall())
+
+
+def a_repeated_scan_reads_its_objects_once(demo):
+    sql, data = Sql(demo), "".join(f"{n},{'x' * 100}\n" for n in range(2000))
+    scan = f"coterie.files({Bucket(demo, 'repeated').put('a.csv', data)}) AS f(n int, t text)"
+    sql("CREATE TABLE probe AS SELECT generate_series(1990, 2009) AS x")
+
+    def bytes_read(text, wanted):
+        before = metric(demo, 'coterie_chunk_io_bytes_total{operation="read"}')
+        sql.gives(text, wanted)
+        return metric(demo, 'coterie_chunk_io_bytes_total{operation="read"}') - before
+
+    once = bytes_read(f"SELECT count(*) FROM {scan}", [(2000,)])
+    claim(once >= len(data), "the metric counts the object's bytes", once)
+    for text, wanted, scans in [
+            (f"SELECT count(*) FROM probe WHERE NOT EXISTS (SELECT FROM {scan} WHERE n = x)", 10, 1),
+            (f"SELECT count(*) FROM probe WHERE x < 0 OR EXISTS (SELECT FROM {scan} WHERE n > x)", 9, 1),
+            (f"SELECT sum((SELECT n FROM {scan} WHERE n >= x LIMIT 1)) FROM probe", sum(range(1990, 2000)), 1),
+            (f"SELECT count(*) FROM probe, LATERAL (SELECT FROM {scan} WHERE n >= x LIMIT 2) l", 19, 1),
+            (f"SELECT sum((SELECT max(n + x) - x FROM {scan})) FROM probe", 1999 * 20, 2)]:
+        read_bytes = bytes_read(text, [(wanted,)])
+        claim(read_bytes <= scans * once, f"{text} reads the object at most {scans} times", read_bytes / once)
+    plan = sql(f"EXPLAIN SELECT n FROM {scan} WHERE t = 'a'")
+    claim(any("Filter: (t = 'a'::text)" in line for line, in plan), "a plan names the column", plan)
+
+
 def set_permission(demo, path, permission):
     login = {"Authorization": "Basic " + base64.b64encode(b"root:root").decode()}
     response = send(demo, "PUT", f"/webhdfs/v1/{path}?op=SETPERMISSION&permission={permission}", None, login, port=9870)
@@ -282,13 +335,20 @@ def grants_policies_and_permissions_decide(demo):
     set_permission(demo, "lake/d/f", 600)
     bob.fails(scan("lake/d/f"), "42501")
     alice.gives(scan("lake/d/f"), [(1,)])
+    root("GRANT INSERT ON own TO bob")
+    bob.fails("COPY own FROM 's3://lake/d/f'", "42501", "s3://lake/d/f")
+    set_permission(demo, "lake/d/f", 644)
+    bob.gives("COPY own FROM 's3://lake/d/f'", "COPY 1")
+    set_permission(demo, "lake/d", 700)
+    bob.fails(scan("lake/d/f"), "42501")
+    alice.gives(scan("lake/d/f"), [(1,)])
 
 
 def on_three_nodes():
     with SqlCluster(nodes=3, stable_leaders=True) as demo:
         for test in (files_as_people_save_them, bad_input_names_its_line_and_cause, patterns_select_objects,
                      a_statement_reads_one_version_or_fails, an_export_is_whole_and_equals_stdout, drawn_input_is_read_as_by_postgres,
-                     grants_policies_and_permissions_decide):
+                     drawn_jsonb_is_written_as_by_postgres, a_repeated_scan_reads_its_objects_once, grants_policies_and_permissions_decide):
             test(demo)
 
 
@@ -308,6 +368,40 @@ def a_large_object_streams():
                 stays_within_memory(demo, f"{key}: {what}", lambda text=text, wanted=wanted: sql.gives(text, wanted))
 
 
+def a_long_line_stays_within_memory():
+    with small_node() as demo:
+        bucket, sql, count = Bucket(demo, "lines"), Sql(demo), 3 << 20
+        zeros = ",".join("0" * count)
+        members = ",".join(f'"{n:x}":0' for n in range(1 << 20))
+        for key, line, column, wanted in [
+                ("array.jsonl", f"[{zeros}]", "a jsonb", 3 * count), ("member.jsonl", f'{{"a":[{zeros}]}}', "a jsonb, b int", 3 * count),
+                ("field.csv", f'"[{zeros}]"', "a jsonb", 3 * count), ("members.jsonl", f"{{{members}}}", "a int", 1)]:
+            text = f"SELECT length(a::text) FROM coterie.files({bucket.put(key, line)}) AS f({column})"
+            stays_within_memory(demo, key, lambda text=text, wanted=wanted: sql.gives(text, [(wanted,)]))
+        text = f"SELECT length(a::jsonb::text) FROM coterie.files({bucket.put('cast.tsv', f'[{zeros}]')}) AS f(a text)"
+        stays_within_memory(demo, "a cast", lambda: sql.gives(text, [(3 * count,)]))
+        for key, lines in [("ints.jsonl", f'{{"a":[0]}}\n{{"a":[{zeros}]}}'), ("ints.csv", f'{{0}}\n"{{{zeros}}}"')]:
+            text = f"SELECT cardinality(a) FROM coterie.files({bucket.put(key, lines)}) AS f(a int[])"
+            stays_within_memory(demo, key, lambda text=text, key=key: sql.fails(text, "53200", f"{key}, line 2"))
+        url = bucket.put("exponents.jsonl", f"[{','.join(['1e999'] * 1000)}]\n" * 256)
+        stays_within_memory(demo, "exponents", lambda: sql.gives(
+            f"SELECT sum(length(a::text)) FROM coterie.files({url}) AS f(a jsonb)", [(256 * 1000 * 1002,)]))
+
+
+def idle_cursors_leave_the_transfers_to_others():
+    # With so few descriptors, a reactor has 21 transfers at most.
+    with SqlCluster(nodes=1, launch=["prlimit", "--nofile=1024"]) as demo:
+        bucket, sql, count = Bucket(demo, "idle"), Sql(demo), 30_000
+        data = "".join(f"{n},{'x' * 100}\n" for n in range(count))
+        url = bucket.put("a.csv", data)
+        sql("BEGIN")
+        for number in range(50):
+            sql.gives(f"DECLARE c{number} NO SCROLL CURSOR FOR SELECT n FROM coterie.files({url}) AS f(n int, t text); FETCH c{number}",
+                      [(0,)])
+        claim(all(bucket.get("a.csv") == data.encode() for _ in range(4)), "S3 clients are served")
+        sql.gives("FETCH ALL c0", [(n,) for n in range(1, count)])
+
+
 if __name__ == "__main__":
     sql_peer.run_beside_postgres()
-    main(on_three_nodes, a_large_object_streams)
+    main(on_three_nodes, a_large_object_streams, a_long_line_stays_within_memory, idle_cursors_leave_the_transfers_to_others)

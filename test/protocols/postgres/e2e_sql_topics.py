@@ -15,6 +15,7 @@ from protocols.postgres.external_support import (
     Sql,
     await_version_12,
     enable_authentication,
+    metric,
     small_node,
     stays_within_memory,
 )
@@ -67,6 +68,9 @@ def a_scan_gives_what_kcat_reads(demo):
     sql("CREATE TABLE known AS SELECT 'k' || n AS key FROM generate_series(1, 50) n; ANALYZE known")
     plan = sql("EXPLAIN ANALYZE SELECT count(*) FROM known JOIN coterie.topic('clicks') USING (key)")
     claim(any("Function Scan" in line and "loops=1)" in line for line, in plan), "a join reads the topic once", plan)
+    for call in ("topic('clicks')", "consume('clicks', 'explained')"):
+        plan = str(sql(f"EXPLAIN SELECT key FROM coterie.{call} WHERE value = 'a'"))
+        claim("value = 'a'::text" in plan, "a plan names the column", plan)
     sql("PREPARE page AS SELECT value FROM coterie.topic($1, partition => $2, record_offset => $3) LIMIT 1")
     sql.gives("SELECT parameter_types::text FROM pg_prepared_statements", [("{text,integer,bigint}",)])
     sql.gives(f"EXECUTE page('clicks', {partition}, {wanted[-1][1]})", [(wanted[-1][4],)])
@@ -174,6 +178,18 @@ def a_statement_keeps_its_bounds_or_fails(demo):
     sql("FETCH 1 FROM c")
     kcat(demo, "grows", "-P", "-p", 0, stdin="later\n")
     sql.gives("MOVE ALL IN c", "MOVE 9999")
+    sql("ROLLBACK")
+
+
+def a_subquery_reads_its_topic_once(demo):
+    create(demo, "probed")
+    kcat(demo, "probed", "-P", "-K", ":", stdin=numbered(0, 20))
+    sql = Sql(demo)
+    sql("""BEGIN; DECLARE c NO SCROLL CURSOR FOR SELECT (SELECT count(*) FROM coterie.topic('probed') WHERE value::int % 1000 > n % 1000)
+           FROM generate_series(0, 999) n; FETCH 1 FROM c""")
+    # Another read of the topic would now fail.
+    does(demo, "stream", "trim", "probed", "--partition", 0, "--before", "end")
+    sql.gives("FETCH ALL FROM c", [(max(19 - n, 0),) for n in range(1, 1000)])
     sql("ROLLBACK")
 
 
@@ -305,7 +321,7 @@ def on_three_nodes():
     with SqlCluster(nodes=3, stable_leaders=True) as demo:
         for test in (a_scan_gives_what_kcat_reads, since_selects_by_the_time_of_each_record, only_committed_records_count,
                      bytes_and_bad_calls, a_statement_keeps_its_bounds_or_fails, definitions_are_dumped_and_a_users_schema_wins,
-                     a_call_that_consumes_runs_once, a_view_stops_at_a_gap, grants_and_acls_decide):
+                     a_subquery_reads_its_topic_once, a_call_that_consumes_runs_once, a_view_stops_at_a_gap, grants_and_acls_decide):
             test(demo)
 
 
@@ -340,5 +356,24 @@ def a_large_topic_streams():
         sql.gives("SELECT record_offset FROM coterie.topic('large') LIMIT 2", [(0,), (1,)])
 
 
+def a_compressed_batch_counts_in_the_budget():
+    with small_node() as demo:
+        await_version_12(demo)
+        create(demo, "packed")
+        count, reserved = 30_000, 'coterie_memory_reserved_bytes{consumer="sql"}'
+        append(demo, "packed", [(NOON_MS, None, b"%1000d" % n) for n in range(count)], codec="gzip")
+        holder, other, total = Sql(demo), Sql(demo), "SELECT count(*) AS n, sum(value::int) AS total FROM "
+        holder("BEGIN; DECLARE c NO SCROLL CURSOR FOR SELECT value::int FROM coterie.topic('packed'); FETCH 1 FROM c")
+        claim(metric(demo, reserved) >= count * 1000, "the inflated batch is charged", metric(demo, reserved))
+        for call in ("topic('packed')", "consume('packed', 'g')"):
+            other.fails(total + f"coterie.{call}", "53200")
+        holder.gives("FETCH ALL FROM c", [(n,) for n in range(1, count)])
+        holder("COMMIT")
+        other.gives(total + "coterie.topic('packed', record_offset => 12345)", [(count - 12345, sum(range(12345, count)))])
+        other.gives(total + "coterie.consume('packed', 'g')", [(100, sum(range(100)))])
+        does(demo, "view", "create", "unpacked", "--from", "packed", "--as", total + "packed")
+        claim(view_row(demo, "unpacked", "all") == {"n": count, "total": sum(range(count))}, "a view reads the batch in several pages")
+
+
 if __name__ == "__main__":
-    main(on_three_nodes, with_crashes, definitions_wait_for_version_12, a_large_topic_streams)
+    main(on_three_nodes, with_crashes, definitions_wait_for_version_12, a_large_topic_streams, a_compressed_batch_counts_in_the_budget)

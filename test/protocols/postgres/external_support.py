@@ -61,6 +61,12 @@ def enable_authentication(demo, *users):
     return Sql(demo, user="root")
 
 
+def metric(demo, series):
+    """The sum over all nodes. `series` is a name with its labels."""
+    return sum(float(line.split()[-1]) for name in demo.nodes for line in demo.admin_request(name, "/metrics").decode().splitlines()
+               if line.startswith(series + " "))
+
+
 def small_node():
     return SqlCluster(nodes=1, options=["--production-defaults"], table_shards=0,
                       environment={"COTERIE_MEMORY": f"{MEMORY_MIB}MiB", "COTERIE_REQUEST_TIMEOUT": "60s"})
@@ -77,5 +83,5 @@ def stays_within_memory(demo, what, work):
     before = mebibytes("VmRSS")
     work()
     peak = mebibytes("VmHWM")
-    print(f"        {what} of {LARGE_BYTES >> 20} MiB: {before} MiB resident before, {peak} MiB at the peak", flush=True)
+    print(f"        {what}: {before} MiB resident before, {peak} MiB at the peak", flush=True)
     claim(peak - before <= MEMORY_MIB, f"{what} stays within the memory bound", before, peak)
