@@ -115,6 +115,23 @@ Result<Reply> Applier::Repeated(const Append& append, const std::vector<std::int
   return reply;
 }
 
+// The events may be gone, so the reply has neither revisions nor a position.
+Result<std::optional<Reply>> Applier::AdvanceProducer(const Append& append) {
+  if (append.producer() == 0) return std::nullopt;
+  std::string key = layout::NameKey(layout::kProducers, layout::Number(append.producer()));
+  COT_ASSIGN(const auto stored, rows_.Get(key));
+  const std::uint64_t next = stored ? layout::NumberIn(*stored) : 0;
+  std::uint64_t end = append.sequence();
+  for (const Write& write : append.writes()) end += static_cast<std::uint64_t>(write.events_size());
+  if (append.sequence() >= next) {
+    rows_.Put(std::move(key), layout::Number(end));
+    return std::nullopt;
+  }
+  Reply reply;
+  if (end > next) reply.mutable_conflict()->set_stream(append.writes(0).stream());
+  return reply;
+}
+
 Result<std::optional<Reply>> Applier::FindUnsealed(const Append& append) {
   if (COT_EVENTS_MUTANT(kTakeUnsealed)) return std::nullopt;
   return AskToSeal(shard_, append, [this](const std::string& name) -> Result<StreamRecord> {
@@ -177,6 +194,8 @@ Result<Reply> Applier::Run(Append& append, std::uint64_t at_ms) {
     *reply.mutable_conflict() = ConflictOf(check.stream(), stream->record, check.expected());
     return reply;
   }
+  COT_ASSIGN(auto of_repeated, AdvanceProducer(append));
+  if (of_repeated) return std::move(*of_repeated);
   shard_.set_newest_ms(std::max(shard_.newest_ms(), at_ms));
   const auto run_events = static_cast<int>(std::clamp(append.run_events(), 1u, kRunMax));
   for (Write& write : *append.mutable_writes()) {

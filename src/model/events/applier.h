@@ -55,6 +55,8 @@ class Applier {
   /// Where a write was applied before, if all of it was; -1: some of it was.
   Result<std::optional<std::int64_t>> FindRepeated(const StreamRecord& stream, const Write& write);
   Result<Reply> Repeated(const Append& append, const std::vector<std::int64_t>& at);
+  /// Advances the producer's sequence past the append, or returns the reply to a repeated one.
+  Result<std::optional<Reply>> AdvanceProducer(const Append& append);
   Result<std::uint64_t> PositionOf(std::uint64_t slot, std::uint64_t revision) const;
   /// Stores the events [begin, end) of `write`, which are used up, as one run.
   Status AddRun(Write& write, int begin, int end, const Append& append);

@@ -46,6 +46,8 @@ bool IsSound(std::string_view key, std::string_view value) {
     case layout::kPlaces:
     case layout::kIds:
       return key.size() > 9 && value.size() == 8;
+    case layout::kProducers:
+      return key.size() == 9 && value.size() == 8;
     case layout::kAging:
     case layout::kTrimmed:
       return value.empty();

@@ -19,6 +19,7 @@ inline constexpr char kPlaces = 'r';
 inline constexpr char kStreams = 's';
 inline constexpr char kTrimmed = 'v';
 inline constexpr char kSubscriptions = 'u';
+inline constexpr char kProducers = 'w';
 
 /// The record that ends with this position, or with this number of a stream (runs.h).
 std::string EventKey(std::uint64_t position);

@@ -55,6 +55,34 @@ class EventRuns : public ::testing::Test {
   int ids = 0;
 };
 
+TEST_F(EventRuns, AProducerRepeatsNothingAfterADeletion) {
+  const auto produce = [this](std::uint64_t producer, std::uint64_t sequence, int count) {
+    Request request;
+    request.mutable_append()->set_producer(producer);
+    request.mutable_append()->set_sequence(sequence);
+    Write& write = *request.mutable_append()->add_writes();
+    write.set_stream("order-1");
+    write.set_expected(kAnything);
+    for (int i = 0; i < count; ++i) {
+      write.add_events()->set_id(fmt::format("{:08}{:08}", producer, sequence + i));
+      write.mutable_events(i)->set_type("t");
+    }
+    const std::uint64_t before = VerifyAfter().next();
+    Apply(request);
+    return VerifyAfter().next() - before;
+  };
+  EXPECT_EQ(produce(7, 100, 3), 3U);
+  Request deletion;
+  AddRemoval("order-1", kAnything, /*tombstone=*/false, std::string(16, 'd'),
+             *deletion.mutable_append());
+  Apply(deletion);
+  EXPECT_EQ(produce(7, 100, 3), 0U);
+  EXPECT_EQ(produce(7, 102, 2), 0U) << "an append that is partly new is refused";
+  EXPECT_EQ(produce(7, 103, 1), 1U);
+  EXPECT_EQ(produce(7, 200, 2), 2U);
+  EXPECT_EQ(produce(8, 100, 3), 3U);
+}
+
 TEST_F(EventRuns, OnlyIdsHaveARecordEach) {
   AppendEvents(100);
   EXPECT_EQ(engine.content().size(), 110u);

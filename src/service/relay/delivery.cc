@@ -27,6 +27,8 @@ namespace {
 
 constexpr Duration kDeliveryTimeout = 5s;
 constexpr std::size_t kStreamsOfAppendMax = 100;
+/// An event's sequence number is that of its batch, followed by so many bits of its position there.
+constexpr unsigned kEventPositionBits = 16;
 constexpr std::size_t kInvalidationsAtOnce = 64;
 constexpr const char* kInvalidationScript =
     "#!lua flags=allow-oom\nredis.call('SET', KEYS[1], '') return redis.call('DEL', KEYS[1])";
@@ -57,7 +59,8 @@ class DeliveryAttempt {
   /// Of the events from `begin` on, how many one append can take in their order.
   int CountOfAppend(int begin) const;
   Task<Result<events::Reply>> AppendRange(int begin, int count);
-  Task<Status> AppendSingly(int begin, int count);
+  /// False: the keyspace is gone, and the rest of the batch is refused too.
+  Task<Result<bool>> AppendSingly(int begin, int count);
   Task<Status> Invalidate();
   Task<void> InvalidateOne(const effects::Effect* effect, Status* failure);
 
@@ -187,6 +190,8 @@ Task<Result<events::Reply>> DeliveryAttempt::AppendRange(int begin, int count) {
   events::Append& append = *request.mutable_append();
   append.set_door("sql");
   append.set_user(effects_[begin].event().user());
+  append.set_producer(static_cast<std::uint64_t>(sealed_.batch.producer()));
+  append.set_sequence((sealed_.number << kEventPositionBits) + static_cast<std::uint64_t>(begin));
   for (int i = begin; i < begin + count; ++i) {
     const effects::Event& event = effects_[i].event();
     if (i == begin || event.stream() != effects_[i - 1].event().stream()) {
@@ -217,12 +222,13 @@ Task<Status> DeliveryAttempt::AppendEvents() {
       if (!is_final) co_return std::unexpected(reply.error());
     }
     // An append fails as a whole if one event is refused, or if only some are already there.
-    COT_CO_TRY(co_await AppendSingly(begin, count));
+    COT_CO_ASSIGN(const bool goes_on, co_await AppendSingly(begin, count));
+    if (!goes_on) break;
   }
   co_return Ok();
 }
 
-Task<Status> DeliveryAttempt::AppendSingly(int begin, int count) {
+Task<Result<bool>> DeliveryAttempt::AppendSingly(int begin, int count) {
   for (int i = begin; i < begin + count; ++i) {
     const auto reply = co_await AppendRange(i, 1);
     if (reply && !reply->has_conflict()) continue;
@@ -235,8 +241,13 @@ Task<Status> DeliveryAttempt::AppendSingly(int begin, int count) {
                   co_await IsFinal(reply.error(), effects_[i].event().keyspace()));
     if (!is_final) co_return std::unexpected(reply.error());
     Refuse(effects_[i], reply.error());
+    // Every other refusal recurs. If a new keyspace took a later event, this one would pass for a
+    // duplicate at the next attempt, and be lost.
+    if (reply.error().code != ErrorCode::kNoKeyspace) continue;
+    while (++i < effects_.size()) Refuse(effects_[i], reply.error());
+    co_return false;
   }
-  co_return Ok();
+  co_return true;
 }
 
 Task<Status> DeliveryAttempt::Invalidate() {
