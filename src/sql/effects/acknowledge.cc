@@ -53,7 +53,7 @@ Call Ack(Row arguments, Execution* x) {
   ack.set_partition(receipt->partition);
   ack.set_offset(receipt->offset);
   ack.set_receipt(receipt->receipt);
-  COT_CO_TRY(co_await x->work.AddEffect(std::move(effect)));
+  COT_CO_TRY(co_await AddBoundedEffect(x, std::move(effect)));
   co_return Datum(is_first);
 }
 

@@ -28,9 +28,10 @@ constexpr Duration kBacklogRefreshTimeout = 1s;
 constexpr int kOffsetLookups = 4;
 constexpr Duration kOffsetLookupPause = 100ms;
 
-Task<SqlStatus> CheckRelayBacklog(Execution* x, std::size_t more) {
+/// `factor` multiplies the limit.
+Task<SqlStatus> CheckRelayBacklog(Execution* x, std::size_t more, std::uint64_t factor) {
   const std::string& limit_text = x->session.settings.Get("coterie.backlog_limit");
-  const auto limit = static_cast<std::uint64_t>(Kilobytes(limit_text).value_or(0)) * 1024;
+  const auto limit = static_cast<std::uint64_t>(Kilobytes(limit_text).value_or(0)) * 1024 * factor;
   const std::uint64_t own = x->work.effects()->total_bytes() + more;
   node::RelayClient& relay = *ServicesOfEffects(*x).relay;
   const std::string& keyspace = x->session.database.keyspace();
@@ -83,7 +84,9 @@ Task<SqlStatus> AddBoundedEffect(Execution* x, effects::Effect effect) {
         "54000", fmt::format("a record or event of {} bytes exceeds the limit of {} bytes", bytes,
                              relay::kEffectBytesMax));
   }
-  COT_CO_TRY(co_await CheckRelayBacklog(x, bytes));
+  // A destination that is down must not at once stop the consumers of other topics.
+  const bool consumes = effect.has_offset() || effect.has_ack();
+  COT_CO_TRY(co_await CheckRelayBacklog(x, bytes, consumes ? 2 : 1));
   co_return co_await x->work.AddEffect(std::move(effect));
 }
 
@@ -114,6 +117,12 @@ Task<SqlResult<TopicPage>> ReadPageInStatement(Execution* x, node::StreamPartiti
                .detail = Describe(page.error())});
 }
 
+SqlError NoSuchOffset(const node::StreamPartition& partition, std::int64_t offset) {
+  return {.state = "22023",
+          .message = fmt::format("partition {} of topic \"{}\" has no offset {}", partition.number,
+                                 partition.stream, offset)};
+}
+
 Task<SqlResult<TopicPage>> ReadExistingOffset(Execution* x, node::StreamPartition partition,
                                               std::int64_t offset) {
   for (int lookup = 1; offset >= 0; ++lookup) {
@@ -122,8 +131,7 @@ Task<SqlResult<TopicPage>> ReadExistingOffset(Execution* x, node::StreamPartitio
     if (lookup == kOffsetLookups) break;
     co_await runtime::Sleep(x->world.executor(), kOffsetLookupPause);
   }
-  co_return Refuse("22023", fmt::format("partition {} of topic \"{}\" has no offset {}",
-                                        partition.number, partition.stream, offset));
+  co_return std::unexpected(NoSuchOffset(partition, offset));
 }
 
 Task<SqlResult<std::size_t>> CountWithinSnapshot(Execution* x,

@@ -23,8 +23,7 @@ SqlStatus CheckHasRelay(const SessionState& session, std::string_view function);
 runtime::Task<SqlStatus> BeginEffects(Execution* x, std::string_view function, const Row* arguments,
                                       std::span<const std::string_view> required);
 
-/// Adds a record, an event or an invalidation. Errors: 54000, it is too large; 53400, the backlog
-/// is at its limit.
+/// Errors: 54000, it is too large; 53400, the backlog is at its limit.
 runtime::Task<SqlStatus> AddBoundedEffect(Execution* x, effects::Effect effect);
 
 /// Error: 22023.
@@ -34,6 +33,7 @@ SqlResult<std::uint32_t> CheckPartitionOf(const node::StreamInfo& topic, std::in
 runtime::Task<SqlResult<TopicPage>> ReadPageInStatement(Execution* x,
                                                         node::StreamPartition partition,
                                                         std::int64_t from, std::size_t bytes);
+SqlError NoSuchOffset(const node::StreamPartition& partition, std::int64_t offset);
 /// The page from `offset` on, if the partition has or had that offset. Error: 22023.
 runtime::Task<SqlResult<TopicPage>> ReadExistingOffset(Execution* x,
                                                        node::StreamPartition partition,

@@ -140,7 +140,7 @@ Task<SqlStatus> GroupOfTopic::StoreAndReport(std::uint32_t partition, effects::C
   offset.set_partition(partition);
   offset.set_offset(FirstUnconsumed(consumed));
   COT_CO_TRY(Store(partition, std::move(consumed)));
-  co_return co_await x_.work.AddEffect(std::move(effect));
+  co_return co_await AddBoundedEffect(&x_, std::move(effect));
 }
 
 /// One call of coterie.consume.
@@ -298,12 +298,9 @@ Task<SqlResult<std::int64_t>> FindSeekTarget(GroupOfTopic* group, std::uint32_t 
   if (offset == kSeekEarliest) co_return page.extent.start;
   if (offset == kSeekLatest) co_return page.extent.stable;
   if (offset >= page.extent.start && offset <= page.extent.end) co_return offset;
-  co_return std::unexpected(SqlError{
-      .state = "22023",
-      .message = fmt::format("partition {} of topic \"{}\" has no offset {}", partition,
-                             group->topic().name, offset),
-      .detail =
-          fmt::format("It begins at {} and ends at {}.", page.extent.start, page.extent.end)});
+  SqlError error = NoSuchOffset(group->PartitionOf(partition), offset);
+  error.detail = fmt::format("It begins at {} and ends at {}.", page.extent.start, page.extent.end);
+  co_return std::unexpected(std::move(error));
 }
 
 }  // namespace

@@ -302,6 +302,9 @@ def a_backlog_is_bounded_and_visible(demo):
             while (done := ask(one, f"SELECT coterie.publish('slow', {sent}, repeat('k', 10000))")) != "53400":
                 sent += 1
                 claim(isinstance(done, list) and sent <= 10, "commits go on up to the limit", done, sent)
+            seek = "SELECT coterie.seek('slow', 'reader')"
+            claim(isinstance(ask(one, seek), list), "consumers go on beyond it")
+            expect(one, "SET coterie.backlog_limit = '20kB'", (seek, "53400"))
             wait_for("the job shows why", lambda: "topic slow, partition 0" in does(demo, "jobs", "--output", "json"))
             expect(one, "SET coterie.backlog_limit = '1MB'", "SET coterie.await_delivery = on",
                    "SELECT coterie.append_event('eventstore', 'beside', 'Passed', '{}')")
@@ -339,6 +342,17 @@ def stored_batches_survive_crashes(demo):
     holds(demo, "crash", list(map(str, range(50))), "a relay resumes without being woken")
 
 
+def effects_wait_for_version_12(_demo):
+    with SqlCluster(nodes=1, environment={"COTERIE_HOLD_VERSION": "11"}) as demo:
+        create(demo, "early")
+        with session(demo) as one:
+            expect(one, *[(f"SELECT * FROM coterie.{call}", "0A000") for call in (
+                "publish('early', 'x')", "consume('early', 'g')", "consumed('early', 'g', 0, 0)", "seek('early', 'g')",
+                "ack('early', '0-0-1')", "append_event('eventstore', 's', 't', '{}')", "invalidate('redis', 'k')", "redeliver()")])
+            does(demo, "upgrade", "finalize")
+            wait_for("it works after the upgrade", lambda: isinstance(ask(one, "SELECT coterie.publish('early', 'x')"), list))
+
+
 def grants_are_the_callers(demo):
     create(demo, "open-1")
     create(demo, "secret")
@@ -364,4 +378,4 @@ if __name__ == "__main__":
          consumers_never_skip, a_consumer_finds_the_rows_of_its_records, a_drop_waits_for_the_delivery, a_kafka_consumer_deduplicates,
          queue_messages_are_processed_once, events_keep_their_order,
          an_invalidation_aborts_a_filler, a_backlog_is_bounded_and_visible, refused_records_are_kept, stored_batches_survive_crashes,
-         grants_are_the_callers, cluster=SqlCluster())
+         effects_wait_for_version_12, grants_are_the_callers, cluster=SqlCluster())
