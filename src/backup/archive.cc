@@ -17,6 +17,7 @@
 #include "base/feature.h"
 #include "client/keyspace_view.h"
 #include "clock/wall_interval.h"
+#include "keyspace/events.h"
 #include "model/events/layout.h"
 #include "runtime/real/real_world.h"
 
@@ -277,10 +278,17 @@ Status BackupArchive::FollowNow() {
 
 Status BackupArchive::Follow() {
   if (fatal_error_) return std::unexpected(*fatal_error_);
+  // The keys of encrypted streams are read after all events, so that no event lacks its key.
+  const auto has_keys = [](const auto& one) { return one->name == keyspace::kEventKeys; };
+  if (const auto keys = std::ranges::find_if(followed_, has_keys); keys != followed_.end())
+    std::rotate(keys, keys + 1, followed_.end());
+  bool has_read_events = false;
   Status all = Ok();
   for (const auto& one : followed_) {
     if (write_error_) break;
-    if (one->ended || MonotonicNow() < one->paused_until) continue;
+    const bool is_due = MonotonicNow() >= one->paused_until || (has_keys(one) && has_read_events);
+    if (one->ended || !is_due) continue;
+    has_read_events = has_read_events || one->model == ArchiveModel::kEvents;
     const Instant began = MonotonicNow();
     Status followed = FollowOne(*one);
     if (followed) {
@@ -371,7 +379,7 @@ Status BackupArchive::ReadWindow(Followed& one) {
   COT_ASSIGN(BackupMoment now, one.reader.Read(from, restart, take));
   one.effects.CompareClocks(began_ms, now.at_ms, NowMs());
   if (BackedUpKeyspace* const entry = ManifestEntryOf(backup_.manifest, one.declared))
-    one.effects.Store(entry->declared);
+    one.effects.Store(backup_.manifest, entry->declared);
   ArchivedMoment moment{before.at_ms, now};
   if (has_state) {
     const auto write = [&](const storage::BackupRecord& record) { return Write(one, record); };

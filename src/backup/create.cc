@@ -18,6 +18,7 @@
 #include "client/listed.h"
 #include "client/process.h"
 #include "client/version.h"
+#include "keyspace/events.h"
 #include "keyspace/staging.h"
 #include "runtime/real/real_world.h"
 
@@ -136,6 +137,10 @@ Result<std::vector<Json>> Chosen(const std::vector<std::string>& names, const Js
     return Fail(ErrorCode::kNoKeyspace,
                 fmt::format("Keyspace '{}' does not exist. Keyspaces: {}.", name, Listed(there)));
   }
+  // A stream's key is stored before its first event, so a later copy has the keys of all events.
+  const auto keys = std::ranges::find_if(
+      chosen, [](const Json& one) { return one["name"].Text() == keyspace::kEventKeys; });
+  if (keys != chosen.end()) std::rotate(keys, keys + 1, chosen.end());
   return chosen;
 }
 

@@ -12,21 +12,14 @@
 namespace coterie::cli {
 namespace {
 
-/// The keys of consumed offsets begin with it.
-std::string_view ConsumedPrefix() {
-  static const std::string prefix =
-      relay::ConsumedKey("", "", 0).substr(0, relay::kKeyPrefix.size() + 1);
-  return prefix;
-}
-
 bool IsRepeatableBatch(std::string_view key) {
   const std::optional<std::string> destination = relay::DestinationOfBatch(key);
   if (!destination || destination->empty()) return false;
-  effects::Effect event, offset;
-  event.mutable_event();
-  offset.mutable_offset();
-  return destination->front() == relay::DestinationOf(event).front() ||
-         destination->front() == relay::DestinationOf(offset).front();
+  effects::Effect record, ack;
+  record.mutable_record();
+  ack.mutable_ack();
+  return destination->front() != relay::DestinationOf(record).front() &&
+         destination->front() != relay::DestinationOf(ack).front();
 }
 
 /// An empty message stands in for a damaged one, which the relay of the restored database reports.
@@ -35,9 +28,23 @@ Message ParseRelayRow(const std::string& value) {
   return relay::ParseRow<Message>(value).value_or(Message());
 }
 
+bool IsRepeated(const std::string& batch_row, std::uint64_t removed_ms,
+                const EffectRows::Repeats& repeats) {
+  const auto batch = ParseRelayRow<effects::Batch>(batch_row);
+  if (batch.effects().empty() || !batch.effects(0).has_invalidation())
+    return removed_ms >= repeats.since_ms;
+  const auto since = repeats.caches_since_ms.find(batch.effects(0).invalidation().keyspace());
+  return since != repeats.caches_since_ms.end() && removed_ms >= since->second;
+}
+
 }  // namespace
 
 std::string RelayStateKey() { return relay::StateKey(); }
+
+std::vector<std::string> CachesOfRelay(std::string_view state) {
+  const auto parsed = ParseRelayRow<effects::RelayState>(std::string(state));
+  return {parsed.caches().begin(), parsed.caches().end()};
+}
 
 std::optional<ArchivedWrite> ParseArchivedWrite(std::string_view bytes) {
   const auto at_ms = GetFixed64(bytes);
@@ -50,12 +57,13 @@ std::optional<ArchivedWrite> ParseArchivedWrite(std::string_view bytes) {
 }
 
 Result<EffectRows> EffectRows::Read(OpenBackup& backup, const BackedUpKeyspace& database,
-                                    std::uint64_t until_ms, std::uint64_t removed_since_ms) {
+                                    std::uint64_t until_ms, const Repeats& repeats) {
   EffectRows rows;
   const auto take_row = [&rows](const storage::BackupRecord& record,
                                 const BlockPlace&) -> Result<bool> {
     COT_ASSIGN(const BackupRow row, ParseBackupRow(record.bytes));
     if (row.key.starts_with(relay::kKeyPrefix)) rows.Put(row.key, row.value);
+    if (row.key == relay::StateKey()) rows.copied_caches_ = CachesOfRelay(row.value);
     return true;
   };
   COT_TRY(VisitRecords(backup, database.parts, take_row));
@@ -72,7 +80,7 @@ Result<EffectRows> EffectRows::Read(OpenBackup& backup, const BackedUpKeyspace& 
       rows.Put(write->key, *write->value);
     } else if (const auto found = rows.rows_.find(write->key); found != rows.rows_.end()) {
       auto removed = rows.rows_.extract(found);
-      if (write->at_ms >= removed_since_ms && IsRepeatableBatch(write->key))
+      if (IsRepeatableBatch(write->key) && IsRepeated(removed.mapped(), write->at_ms, repeats))
         rows.removed_.insert(std::move(removed));
     }
     return true;
@@ -87,7 +95,7 @@ void EffectRows::Put(std::string_view key, std::string_view value) {
     end = std::max(end, acked->offset + 1);
     return;
   }
-  const bool is_needed = key == relay::StateKey() || key.starts_with(ConsumedPrefix()) ||
+  const bool is_needed = key == relay::StateKey() || key.starts_with(relay::ConsumedPrefix()) ||
                          key.starts_with(relay::UndeliveredPrefix()) || IsRepeatableBatch(key);
   rows_[std::string(key)] = is_needed ? value : std::string_view();
 }
@@ -100,8 +108,8 @@ std::uint64_t EffectRows::last_number() const {
 void EffectRows::AddConsumedEnds(ConsumedEnds& ends) const {
   for (const auto& [partition, end] : acked_) ends[partition] = std::max(ends[partition], end);
   for (const auto& [key, value] : rows_) {
-    if (!key.starts_with(ConsumedPrefix())) continue;
-    std::string_view rest = std::string_view(key).substr(ConsumedPrefix().size());
+    if (!key.starts_with(relay::ConsumedPrefix())) continue;
+    std::string_view rest = std::string_view(key).substr(relay::ConsumedPrefix().size());
     const auto topic = GetLengthPrefixed(rest);
     if (!topic) continue;
     std::int64_t& end = ends[{std::string(*topic), relay::NumberOfKey(key)}];
@@ -138,7 +146,7 @@ RowChanges EffectRows::Redelivery() const {
 RowChanges EffectRows::WithoutPending() const {
   RowChanges changes;
   for (const auto& [key, value] : rows_) {
-    if (key != relay::StateKey() && !key.starts_with(ConsumedPrefix())) changes[key].reset();
+    if (key != relay::StateKey() && !key.starts_with(relay::ConsumedPrefix())) changes[key].reset();
   }
   if (changes.empty()) return changes;
   effects::RelayState state;

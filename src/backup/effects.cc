@@ -5,11 +5,16 @@
 #include <algorithm>
 #include <chrono>
 #include <cstdio>
+#include <iterator>
+#include <optional>
+#include <utility>
 
 #include "backup/archive.h"
 #include "backup/effect_rows.h"
 #include "backup/effects_cut.h"
+#include "backup/selective_restore.h"
 #include "client/listed.h"
+#include "clock/wall_interval.h"
 #include "runtime/real/real_world.h"
 
 namespace coterie::cli {
@@ -23,6 +28,33 @@ constexpr Duration kSettlePause = std::chrono::milliseconds(kEffectsMarginMs + 2
 
 bool MayHaveEffects(const Json& declared) {
   return declared["partition"].Text() == "range" && ArchiveModelOf(declared) == ArchiveModel::kKeys;
+}
+
+/// The caches of the cluster's keyspace; nullopt: its relay has had no work. Errors: as CopyOut.
+Result<std::optional<std::vector<std::string>>> ProbeRelay(const BackupCopy& copy,
+                                                           const Json& declared) {
+  if (!MayHaveEffects(declared)) return std::nullopt;
+  std::vector<std::string> records;
+  const BackupCopy reading{.session = copy.session,
+                           .cluster = copy.cluster,
+                           .retry_for = copy.retry_for,
+                           .filter = {.key_prefixes = {RelayStateKey()}},
+                           .records = &records};
+  COT_TRY(CopyOut(reading, declared, nullptr));
+  if (records.empty()) return std::nullopt;
+  COT_ASSIGN(const BackupRow row, ParseBackupRow(records.front()));
+  return CachesOfRelay(row.value);
+}
+
+void MarkIfCache(const std::set<std::string>& caches, Json& declared) {
+  if (caches.contains(declared["name"].Text())) declared.Replace("cache", true);
+}
+
+void MoveToEnd(std::vector<Json>& keyspaces, bool (*matches)(const Json&)) {
+  std::vector<Json> last;
+  std::ranges::copy_if(keyspaces, std::back_inserter(last), matches);
+  std::erase_if(keyspaces, matches);
+  keyspaces.insert(keyspaces.end(), last.begin(), last.end());
 }
 
 bool NeedsCommonTime(const BackupManifest& manifest) {
@@ -46,9 +78,17 @@ bool HasEffects(const Json& declared) { return declared["effects"].Bool(); }
 
 void MarkEffects(Json& declared) { declared.Replace("effects", true); }
 
+// A database can have Redis keys too, but is restored by its own time.
+bool IsCache(const Json& declared) { return declared["cache"].Bool() && !HasEffects(declared); }
+
+std::uint64_t EndOfCacheCopy(const BackedUpKeyspace& cache) {
+  const std::uint64_t ended_ms = cache.parts.empty() ? 0 : cache.parts.back().ended_ms;
+  return ended_ms != 0 ? ended_ms : static_cast<std::uint64_t>(cache.declared["copied_ms"].Int());
+}
+
 bool MayReceiveEffects(const Json& declared) {
   const ArchiveModel model = ArchiveModelOf(declared);
-  return model == ArchiveModel::kStreams || model == ArchiveModel::kEvents;
+  return model == ArchiveModel::kStreams || model == ArchiveModel::kEvents || IsCache(declared);
 }
 
 bool TakesPartInEffects(const Json& declared) {
@@ -56,21 +96,17 @@ bool TakesPartInEffects(const Json& declared) {
 }
 
 Result<bool> UsesEffects(const BackupCopy& copy, const Json& declared) {
-  if (!MayHaveEffects(declared)) return false;
-  std::vector<std::string> records;
-  const BackupCopy reading{.session = copy.session,
-                           .cluster = copy.cluster,
-                           .retry_for = copy.retry_for,
-                           .filter = {.key_prefixes = {RelayStateKey()}},
-                           .records = &records};
-  COT_TRY(CopyOut(reading, declared, nullptr));
-  return !records.empty();
+  COT_ASSIGN(const auto caches, ProbeRelay(copy, declared));
+  return caches.has_value();
 }
 
 void EffectsWatch::Take(const storage::BackupRecord& record) {
-  if (seen_ || record.kind != storage::BackupKind::kWrite) return;
+  if (record.kind != storage::BackupKind::kWrite) return;
   const auto write = ParseArchivedWrite(record.bytes);
-  seen_ = write && write->key == RelayStateKey();
+  if (!write || write->key != RelayStateKey()) return;
+  seen_ = true;
+  for (std::string& cache : CachesOfRelay(write->value.value_or("")))
+    caches_.insert(std::move(cache));
 }
 
 void EffectsWatch::CompareClocks(std::uint64_t began_ms, std::uint64_t node_ms,
@@ -79,9 +115,10 @@ void EffectsWatch::CompareClocks(std::uint64_t began_ms, std::uint64_t node_ms,
                    node_ms > ended_ms + kEffectsMarginMs;
 }
 
-void EffectsWatch::Store(Json& declared) const {
+void EffectsWatch::Store(BackupManifest& manifest, Json& declared) const {
   if (!MayHaveEffects(declared)) return;
   if (seen_) MarkEffects(declared);
+  for (BackedUpKeyspace& keyspace : manifest.keyspaces) MarkIfCache(caches_, keyspace.declared);
   if (!clocks_differ_ || !HasEffects(declared) || declared["clocks_differ"].Bool()) return;
   declared.Replace("clocks_differ", true);
   fmt::print(stderr, "Warning: {}\n", ClocksDifferText(declared["name"].Text()));
@@ -117,19 +154,23 @@ EffectsBackup::~EffectsBackup() {
 Status EffectsBackup::Begin(std::vector<Json>& keyspaces) {
   BackupCopy probing = copy_;
   probing.retry_for = kFirstProbeRetryFor;
-  std::vector<Json> databases;
+  std::set<std::string> caches;
   for (Json& declared : keyspaces) {
-    if (!UsesEffects(probing, declared).value_or(false)) continue;
+    const auto found = ProbeRelay(probing, declared).value_or(std::nullopt);
+    if (!found) continue;
     MarkEffects(declared);
-    databases.push_back(declared);
+    caches.insert(found->begin(), found->end());
   }
-  std::erase_if(keyspaces, HasEffects);
-  keyspaces.insert(keyspaces.end(), databases.begin(), databases.end());
+  for (Json& declared : keyspaces) MarkIfCache(caches, declared);
+  MoveToEnd(keyspaces, HasEffects);
+  MoveToEnd(keyspaces, IsCache);
   if (archived_ || std::ranges::none_of(keyspaces, MayReceiveEffects)) return Ok();
-  for (const Json& declared : databases) held_.push_back(declared["name"].Text());
+  for (const Json& declared : keyspaces) {
+    if (HasEffects(declared)) held_.push_back(declared["name"].Text());
+  }
   HoldHistory();
-  const auto is_held = [this](const BackedUpKeyspace& copied) {
-    return std::ranges::count(held_, copied.name) > 0;
+  const auto is_held = [&](const BackedUpKeyspace& copied) {
+    return std::ranges::count(held_, copied.name) > 0 || caches.contains(copied.name);
   };
   if (std::erase_if(backup_.manifest.keyspaces, is_held) == 0) return Ok();
   return WriteManifest(backup_.places(), backup_.dir(), backup_.manifest, backup_.key());
@@ -141,26 +182,36 @@ void EffectsBackup::HoldHistory() {
 
 void EffectsBackup::FindNewUsers() {
   auto& keyspaces = backup_.manifest.keyspaces;
-  const bool has_destinations =
-      std::ranges::any_of(keyspaces, MayReceiveEffects, &BackedUpKeyspace::declared);
   BackupCopy probing = copy_;
   probing.retry_for = kLastProbeRetryFor;
+  std::set<std::string> caches;
   for (BackedUpKeyspace& keyspace : keyspaces) {
-    if (HasEffects(keyspace.declared) && !has_destinations) {
-      fmt::print(stderr,
-                 "Note: '{}' has effects on topics, queues or events, and the backup has no such "
-                 "keyspace. Back them up in one command, or a restore may lose or repeat "
-                 "effects.\n",
-                 keyspace.name);
+    if (keyspaces.size() == 1) break;  // it has no destination, whatever it does
+    const auto found = ProbeRelay(probing, keyspace.declared);
+    if (found && *found) {
+      MarkEffects(keyspace.declared);
+      caches.insert((*found)->begin(), (*found)->end());
     }
-    if (HasEffects(keyspace.declared) || !has_destinations) continue;
-    const Result<bool> uses = UsesEffects(probing, keyspace.declared);
-    if (uses.value_or(false)) MarkEffects(keyspace.declared);
-    if (uses || uses.error().code == ErrorCode::kNoKeyspace) continue;
+    if (found || HasEffects(keyspace.declared) || found.error().code == ErrorCode::kNoKeyspace)
+      continue;
     fmt::print(stderr,
                "Warning: cannot tell whether '{}' has effects on topics, queues or events. If it "
                "has, a restore may lose or repeat them. {}\n",
-               keyspace.name, Describe(uses.error()));
+               keyspace.name, Describe(found.error()));
+  }
+  const std::uint64_t now_ms = clock::MiddleMs(copy_.session.world().WallNow());
+  for (BackedUpKeyspace& keyspace : keyspaces) {
+    MarkIfCache(caches, keyspace.declared);
+    if (IsCache(keyspace.declared)) keyspace.declared.Replace("copied_ms", now_ms);
+  }
+  if (std::ranges::any_of(keyspaces, MayReceiveEffects, &BackedUpKeyspace::declared)) return;
+  for (const BackedUpKeyspace& keyspace : keyspaces) {
+    if (!HasEffects(keyspace.declared)) continue;
+    fmt::print(stderr,
+               "Note: '{}' has effects on topics, queues, events or a cache, and the backup has no "
+               "such keyspace. Back them up in one command, or a restore may lose or repeat "
+               "effects.\n",
+               keyspace.name);
   }
 }
 
@@ -174,8 +225,8 @@ Status EffectsBackup::Archive() {
   for (const BackedUpKeyspace& keyspace : keyspaces) {
     // The archive's hold has the same name, and would wait for another archiver.
     if (HasEffects(keyspace.declared)) held_.push_back(keyspace.name);
-    if (TakesPartInEffects(keyspace.declared) && !archive.Add({keyspace.name}))
-      left_out.push_back(keyspace.name);
+    if (!TakesPartInEffects(keyspace.declared) || IsCache(keyspace.declared)) continue;
+    if (!archive.Add({keyspace.name})) left_out.push_back(keyspace.name);
   }
   if (!left_out.empty()) {
     fmt::print(stderr,

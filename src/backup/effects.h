@@ -1,6 +1,7 @@
 #pragma once
 
 #include <cstdint>
+#include <set>
 #include <string>
 #include <vector>
 
@@ -8,8 +9,8 @@
 #include "backup/copy.h"
 #include "base/status.h"
 
-// What a backup and an archive do for SQL databases whose transactions have effects on topics,
-// queues and events (service/relay/README.md). effects_cut.h has the restore. Everything here
+// What a backup and an archive do for SQL databases whose transactions have effects on other
+// keyspaces (service/relay/README.md). effects_cut.h has the restore. Everything here
 // blocks.
 namespace coterie::cli {
 
@@ -21,6 +22,10 @@ inline constexpr std::uint64_t kEffectsMarginMs = 500;
 /// Of a keyspace as a backup declares it.
 bool HasEffects(const Json& declared);
 void MarkEffects(Json& declared);
+/// Whether a database of the backup has invalidated keys in it.
+bool IsCache(const Json& declared);
+std::uint64_t EndOfCacheCopy(const BackedUpKeyspace& cache);
+/// Streams, events, and caches.
 bool MayReceiveEffects(const Json& declared);
 /// Either of the two.
 bool TakesPartInEffects(const Json& declared);
@@ -33,11 +38,12 @@ class EffectsWatch {
   void Take(const storage::BackupRecord& record);
   /// A window has ended at `node_ms`. The other times are those of the archiver's clock.
   void CompareClocks(std::uint64_t began_ms, std::uint64_t node_ms, std::uint64_t ended_ms);
-  /// Updates the keyspace's entry in the manifest.
-  void Store(Json& declared) const;
+  /// Updates the keyspace's entry in the manifest, and those of its caches.
+  void Store(BackupManifest& manifest, Json& declared) const;
 
  private:
   bool seen_ = false;
+  std::set<std::string> caches_;
   bool clocks_differ_ = false;
 };
 
@@ -55,12 +61,13 @@ class EffectsBackup {
   ~EffectsBackup();
 
   /// Marks the databases that have effects and moves them to the end, since their writes are
-  /// archived from their copy on. An interrupted backup forgets its copies of them, whose history
-  /// may be gone. Errors: as WriteManifest.
+  /// archived from their copy on. Only their caches follow, so that the archive has each
+  /// invalidation that those lack. An interrupted backup forgets its copies of both, since the
+  /// history may be gone. Errors: as WriteManifest.
   Status Begin(std::vector<Json>& keyspaces);
   /// To be called between blocks.
   void HoldHistory();
-  /// Marks the databases that have had their first effects since Begin.
+  /// Marks the databases and caches that have had their first effects since Begin.
   void FindNewUsers();
   /// Adds the short archive from which a restore takes the common time. Errors: as SettleEffects.
   Status Archive();

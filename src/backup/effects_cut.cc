@@ -6,64 +6,18 @@
 #include <optional>
 #include <utility>
 
+#include "backup/archived_states.h"
 #include "backup/cluster_plan.h"
 #include "backup/effects.h"
 #include "backup/past.h"
-#include "backup/selective_restore.h"
-#include "backup/state_rows.h"
 #include "client/listed.h"
 
 namespace coterie::cli {
 namespace {
 
-constexpr std::uint64_t kNeverMs = UINT64_MAX / 2;
 /// Twice the longest pause between two windows. An archive that is further behind has stalled, and
 /// does not hold the databases back.
 constexpr std::uint64_t kEffectsStalledMs = 20'000;
-
-/// The state of a destination after a window of its archive.
-struct ArchivedState {
-  std::uint64_t ended_ms = 0;     ///< it has nothing that was written later
-  std::uint64_t complete_ms = 0;  ///< it has all that was acknowledged earlier
-};
-
-/// The first state for which `wanted` holds; nullopt: there is none.
-template <class Predicate>
-Result<std::optional<ArchivedState>> FindState(OpenBackup& backup, const BackedUpKeyspace& keyspace,
-                                               Predicate wanted) {
-  std::optional<ArchivedState> state;
-  // A keyspace that has never had an event gets no window.
-  if (ArchiveModelOf(keyspace.declared) == ArchiveModel::kEvents && !keyspace.parts.empty())
-    state = {keyspace.parts.back().ended_ms, keyspace.archived.at_ms};
-  bool found = false;
-  const auto take = [&](const storage::BackupRecord& record, const BlockPlace&) -> Result<bool> {
-    if (record.kind != storage::BackupKind::kMoment) return true;
-    const auto moment = DecodeMoment(record.bytes);
-    if (!moment) return Fail(ErrorCode::kDamagedBackup, "a time in the archive");
-    if (state) state->complete_ms = moment->before_ms;
-    found = state && wanted(*state, moment->at.at_ms);
-    if (!found) state = {moment->at.at_ms, keyspace.archived.at_ms};
-    return !found;
-  };
-  COT_TRY(VisitRecords(backup, keyspace.changes, take));
-  return found || (state && wanted(*state, kNeverMs)) ? state : std::nullopt;
-}
-
-Result<std::optional<ArchivedState>> FirstStateCompleteAt(OpenBackup& backup,
-                                                          const BackedUpKeyspace& keyspace,
-                                                          std::uint64_t at_ms) {
-  return FindState(backup, keyspace, [at_ms](const ArchivedState& state, std::uint64_t) {
-    return state.complete_ms >= at_ms;
-  });
-}
-
-Result<std::optional<ArchivedState>> LastStateEndedBy(OpenBackup& backup,
-                                                      const BackedUpKeyspace& keyspace,
-                                                      std::uint64_t at_ms) {
-  return FindState(backup, keyspace, [at_ms](const ArchivedState&, std::uint64_t next_ended_ms) {
-    return next_ended_ms > at_ms;
-  });
-}
 
 /// A keyspace, and the times of the databases with which it can be restored.
 struct EffectsCandidate {
@@ -77,6 +31,9 @@ struct EffectsCandidate {
 /// `copied_ms`: from when the writes of all databases are archived.
 Result<EffectsCandidate> CandidateOf(OpenBackup& backup, const BackedUpKeyspace& keyspace,
                                      std::uint64_t copied_ms) {
+  // A cache needs no archive. It must only be older than the rows from which it was filled.
+  if (IsCache(keyspace.declared))
+    return EffectsCandidate{&keyspace, EndOfCacheCopy(keyspace) + kEffectsMarginMs, kNeverMs};
   const std::uint64_t end_ms = keyspace.archived.at_ms;
   if (end_ms <= kEffectsMarginMs) return EffectsCandidate{&keyspace};
   if (HasEffects(keyspace.declared)) {
@@ -122,13 +79,40 @@ Result<std::uint64_t> ChooseCommonTime(const std::vector<EffectsCandidate>& cand
                           TimeText(wanted_ms < earliest_ms ? earliest_ms : latest_ms)));
 }
 
+/// For each cache, the time from which the databases must repeat their invalidations.
+Result<EffectRows::Repeats> RepeatsForCaches(OpenBackup& backup, const EffectsCut& cut) {
+  const std::uint64_t before_ms = cut.at_ms - kEffectsMarginMs;
+  EffectRows::Repeats repeats;
+  for (const BackedUpKeyspace* const cache : cut.caches) {
+    COT_ASSIGN(const auto state, LastStateEndedBy(backup, *cache, before_ms));
+    repeats.caches_since_ms[cache->name] =
+        state ? std::min(state->complete_ms, before_ms) - kEffectsMarginMs : 0;
+  }
+  return repeats;
+}
+
+/// The archive of a database has only the invalidations that followed its copy.
+void WarnOfEarlyCaches(const BackedUpKeyspace& database, const EffectRows& rows,
+                       const EffectRows::Repeats& repeats, EffectsCut& cut) {
+  for (const BackedUpKeyspace* const cache : cut.caches) {
+    // The manifest has the keyspaces in the order of their copies.
+    const bool is_early =
+        cache < &database && repeats.caches_since_ms.at(cache->name) < database.moment().at_ms;
+    if (!is_early || std::ranges::count(rows.copied_caches(), cache->name) == 0) continue;
+    cut.warnings.push_back(
+        fmt::format("'{}' was copied before '{}', so it may have stale values. Delete its cached "
+                    "keys.",
+                    cache->name, database.name));
+  }
+}
+
 /// Sets the times of the destinations, and reads the rows of the databases.
 Status ReadMembers(OpenBackup& backup, EffectsCut& cut) {
   const std::uint64_t before_ms = cut.at_ms - kEffectsMarginMs;
   std::uint64_t complete_ms = before_ms;
   for (auto& [keyspace, member] : cut.members) {
     member.until_ms = HasEffects(keyspace->declared) ? cut.at_ms : before_ms;
-    if (HasEffects(keyspace->declared)) continue;
+    if (HasEffects(keyspace->declared) || IsCache(keyspace->declared)) continue;
     COT_ASSIGN(const auto earlier, LastStateEndedBy(backup, *keyspace, before_ms));
     if (earlier) complete_ms = std::min(complete_ms, earlier->complete_ms);
     if (ArchiveModelOf(keyspace->declared) != ArchiveModel::kStreams) continue;
@@ -137,13 +121,15 @@ Status ReadMembers(OpenBackup& backup, EffectsCut& cut) {
     if (!later) return Fail(ErrorCode::kDamagedBackup, "the archive lacks its last window");
     member.until_ms = later->ended_ms;
   }
+  COT_ASSIGN(EffectRows::Repeats repeats, RepeatsForCaches(backup, cut));
+  repeats.since_ms = complete_ms - kEffectsMarginMs;
   for (auto& [keyspace, member] : cut.members) {
     if (!HasEffects(keyspace->declared)) continue;
-    COT_ASSIGN(const EffectRows rows,
-               EffectRows::Read(backup, *keyspace, cut.at_ms, complete_ms - kEffectsMarginMs));
+    COT_ASSIGN(const EffectRows rows, EffectRows::Read(backup, *keyspace, cut.at_ms, repeats));
     member.changes = rows.Redelivery();
     cut.last_numbers[RelayProducerIn(backup.manifest, *keyspace)] = rows.last_number();
     rows.AddConsumedEnds(cut.consumed);
+    WarnOfEarlyCaches(*keyspace, rows, repeats, cut);
     if (keyspace->declared["clocks_differ"].Bool())
       cut.warnings.push_back(ClocksDifferText(keyspace->name));
   }
@@ -169,13 +155,15 @@ void WarnOfAbsent(const BackupManifest& manifest,
   if (has_destination && !absent_databases.empty()) {
     cut.warnings.push_back(fmt::format(
         "These databases have effects, and are not restored with their destinations: {}. Their "
-        "records and events may be missing, and their consumed offsets may be ahead of the topics.",
+        "records and events may be missing, their consumed offsets may be ahead of the topics, and "
+        "cached values may be stale.",
         Listed(absent_databases)));
   }
   if (!databases.empty() && (!has_destination || !absent_destinations.empty())) {
     cut.warnings.push_back(fmt::format(
         "These databases have effects, and are restored without {}: {}. Records and events there "
-        "may be missing, repeated or without their rows, and messages may be lost or repeated.",
+        "may be missing, repeated or without their rows, messages may be lost or repeated, and "
+        "cached values may be stale.",
         has_destination ? Listed(absent_destinations) : "their topics, queues and events",
         Listed(databases)));
   }
@@ -220,7 +208,10 @@ Result<EffectsCut> ChooseEffectsCut(OpenBackup& backup,
   }
   if (members.empty()) return cut;
   cut.at_ms = at_ms;
-  for (const BackedUpKeyspace* const each : members) cut.members.try_emplace(each);
+  for (const BackedUpKeyspace* const each : members) {
+    if (IsCache(each->declared)) cut.caches.push_back(each);
+    if (!IsCache(each->declared) || !each->changes.empty()) cut.members.try_emplace(each);
+  }
   COT_TRY(ReadMembers(backup, cut));
   return cut;
 }
@@ -230,7 +221,7 @@ Result<EffectsCut> CutWithoutPendingEffects(OpenBackup& backup, const BackedUpKe
   EffectsCut cut{.at_ms = at_ms != 0 ? at_ms : database.moment().at_ms};
   // The archive repeats the millisecond of the backup, and may go beyond the backup in it.
   const std::uint64_t until_ms = at_ms != 0 ? at_ms : 1;
-  COT_ASSIGN(const EffectRows rows, EffectRows::Read(backup, database, until_ms, kNeverMs));
+  COT_ASSIGN(const EffectRows rows, EffectRows::Read(backup, database, until_ms, {}));
   if (RowChanges changes = rows.WithoutPending(); !changes.empty())
     cut.members[&database] = {until_ms, std::move(changes)};
   return cut;
@@ -245,6 +236,9 @@ std::string EffectsCutText(const EffectsCut& cut) {
   std::vector<std::string> names;
   names.reserve(cut.members.size());
   for (const auto& [keyspace, member] : cut.members) names.push_back(keyspace->name);
+  for (const BackedUpKeyspace* const cache : cut.caches) {
+    if (!cut.members.contains(cache)) names.push_back(cache->name);
+  }
   if (names.empty()) return "";
   return fmt::format("Restoring together as of {}, with each effect exactly once: {}.\n",
                      TimeText(cut.at_ms), Listed(names));

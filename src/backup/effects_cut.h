@@ -22,6 +22,8 @@ struct EffectsCut {
   std::uint64_t at_ms = 0;  ///< of the databases
   /// The keyspaces that are restored by it. The others are restored as without effects.
   std::map<const BackedUpKeyspace*, Member> members{};
+  /// Those whose invalidations are repeated. One is also a member if its archive has writes.
+  std::vector<const BackedUpKeyspace*> caches{};
   /// By relay producer, the last batch that its database has sealed.
   std::map<std::int64_t, std::uint64_t> last_numbers{};
   ConsumedEnds consumed{};

@@ -10,12 +10,14 @@
 #include <cstdio>
 #include <utility>
 
+#include "backup/archived_states.h"
 #include "backup/past_models.h"
 #include "backup/selective_restore.h"
 #include "backup/writer.h"
 #include "base/coding.h"
 #include "client/process.h"
 #include "etcd/kv.pb.h"
+#include "keyspace/events.h"
 #include "keyspace/redis_database.h"
 #include "model/kv/import.h"
 #include "service/backup/range_protocol.h"
@@ -216,6 +218,11 @@ Result<std::string> RestoreMerged(const RestoreSpec& spec, AdminSession& session
   const bool to_end = until.at_ms >= from.archived.at_ms;
   BackupMoment last = to_end ? kAfterAllWindows : until;
   if (target.cut != nullptr) last = {0, target.cut->members.at(&from).until_ms};
+  // Events are restored to the last window that has ended, and their keys must be no older.
+  if (from.name == keyspace::kEventKeys && last.at_ms < from.archived.at_ms) {
+    COT_ASSIGN(const auto keys, FirstStateCompleteAt(backup, from, last.at_ms));
+    last.at_ms = keys ? std::max(last.at_ms, keys->ended_ms) : kAfterAllWindows.at_ms;
+  }
   BackupManifest manifest = backup.manifest;
   manifest.id = IdOfPast(backup.manifest, until);
   const std::string dir = ScratchDirectoryOf(backup.manifest, until, target.scratch);

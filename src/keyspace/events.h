@@ -12,6 +12,8 @@ namespace coterie::keyspace {
 
 /// The one that clients use whose protocol has no word for keyspaces.
 inline constexpr std::string_view kEventKeyspace = "eventstore";
+/// Holds the keys of all streams that are encrypted, each as a stream of one event.
+inline constexpr std::string_view kEventKeys = "event-keys";
 
 constexpr bool HoldsEvents(const Promise& promise) {
   return promise.partition == Partition::kByAggregate;

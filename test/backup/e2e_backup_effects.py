@@ -1,8 +1,8 @@
 #!/usr/bin/env python3
-"""A pipeline over two SQL databases, topics, a queue and events is backed up and archived under load. After each restore, every input
-is processed exactly once, and every record and event has its rows.
+"""A pipeline over two SQL databases, topics, a queue, encrypted events and a cache is backed up and archived under load. After each
+restore, every input is processed exactly once, every record and event has its rows, and no cached value is stale.
 
-NODES=4 spreads the shards of a stream keyspace over several parts of the backup."""
+NODES=4 spreads the shards of a stream keyspace over several parts of the backup. FAULT_ROUNDS=N repeats the faults after a restore."""
 
 import contextlib
 import itertools
@@ -16,6 +16,7 @@ from datetime import UTC, datetime
 from pathlib import Path
 
 import psycopg2
+import redis
 
 from demo_cluster import claim, does, main, wait_for
 from protocols.kafka.kafka_wire import Broker, batch, batches
@@ -24,7 +25,9 @@ from support.procedures import Cluster, archiving, wait_until_archived
 
 NODES = int(os.environ.get("NODES", "1"))
 CONTROL_BATCH = 0x20
-TOGETHER = ("shop", "ledger", "streams", "logs", "orders")
+TOGETHER = ("shop", "ledger", "streams", "logs", "orders", "event-keys", "cache")
+FAULT_ROUNDS = int(os.environ.get("FAULT_ROUNDS", "1"))
+CACHE_DATABASE, CACHED = 9, 20000
 PARTITIONS = 2
 SCHEMA = """
 CREATE TABLE counter AS SELECT 0 AS last;
@@ -36,7 +39,8 @@ BEGIN
   INSERT INTO paid VALUES (n, input);
   PERFORM coterie.publish('out', value => n::text);
   PERFORM coterie.publish('mail', value => n::text);
-  PERFORM coterie.append_event('orders', 'order-' || n % 3, 'Paid', jsonb_build_object('number', n));
+  PERFORM coterie.append_event('orders', 'order-' || n / 2, 'Paid', jsonb_build_object('number', n));
+  PERFORM coterie.invalidate('cache', n::text);
 END $$"""
 
 
@@ -95,6 +99,16 @@ def events(cluster):
     return found
 
 
+def cache(cluster):
+    return redis.Redis(cluster.host(), db=CACHE_DATABASE, socket_timeout=120)
+
+
+def invalidated(cluster):
+    """The cache begins with a key for each payment to come."""
+    keys = retried("the cache is read", lambda: cache(cluster).keys())
+    return sorted(set(range(1, CACHED + 1)) - set(map(int, keys)))
+
+
 def group_offset(cluster, group, topic):
     (found,) = Broker(cluster.host()).ask("FindCoordinator", 4, coordinator_keys=[group])["coordinators"]
     groups = [{"group_id": group, "topics": [{"name": topic, "partition_indexes": [0]}]}]
@@ -104,6 +118,11 @@ def group_offset(cluster, group, topic):
 
 def set_up(cluster):
     does(cluster, "keyspace", "create", "orders", "--model", "events")
+    does(cluster, "events", "encrypt", "orders", "order-")
+    does(cluster, "events", "append", "orders", "order-first", "Opened", '{"number": -1}')
+    does(cluster, "keyspace", "create", "cache", "--model", "redis", "--redis-database", CACHE_DATABASE)
+    for first in range(1, CACHED, 1000):
+        retried("the cache is filled", lambda first=first: cache(cluster).mset(dict.fromkeys(range(first, first + 1000), "unpaid")))
     for topic, partitions in (("in", PARTITIONS), ("out", 1)):
         wait_for(f"{topic} is created", lambda topic=topic, partitions=partitions: Broker(cluster.host()).create(
             topic, partitions=partitions)["error_code"] in ("NONE", "TOPIC_ALREADY_EXISTS"))
@@ -213,6 +232,7 @@ def effect_faults(cluster):
     return [*difference("paid", paid, list(range(1, len(paid) + 1))),
             *difference("out", [int(value) for value in records(cluster, "out")], paid),
             *difference("events", [number for number in events(cluster) if number > 0], paid),
+            *difference("invalidations", invalidated(cluster), paid[:CACHED]),
             *difference("booked", booked, paid[:len(booked)]),
             *difference("audit", [int(value) for value in records(cluster, "audit") if int(value) > 0], booked)]
 
@@ -307,6 +327,36 @@ def backups_under_load_keep_the_guarantee():
             check_restored(cluster, before_incremental)
 
 
+def faults_after_a_restore_change_nothing():
+    with tempfile.TemporaryDirectory() as home:
+        backup = Path(home, "backup")
+        with Cluster(NODES) as cluster:
+            set_up(cluster)
+            with Pipeline(cluster).running() as pipeline:
+                pipeline.advance()
+                sent = list(pipeline.sent)
+                does(cluster, "backup", "create", backup)
+        with Cluster(3) as cluster:
+            pipeline.cluster = cluster
+            restore(cluster, backup, "--everything", "--replicas", 3)
+            pipeline.sent = sent
+            # The first power cut meets the batches that the restore has stored again.
+            faults = [("power-cut",), ("kill", "{0}"), ("partition", "{0}|{1},{2}"), ("power-cut", "{0}"), ("pause", "{0}")]
+            nodes = list(cluster.nodes)
+            with pipeline.running():
+                for fault in faults * FAULT_ROUNDS:
+                    nodes.append(nodes.pop(0))
+                    does(cluster, "fault", *(word.format(*nodes) for word in fault))
+                    time.sleep(3)
+                    does(cluster, "fault", "heal")
+                    if fault[0] in ("power-cut", "kill"):
+                        does(cluster, "fault", "restart", *nodes[:len(fault) - 1])
+                    pipeline.advance()
+            cluster.wait_until_healthy()
+            check_restored(cluster, pipeline.sent)
+            print(f"{len(pipeline.sent)} inputs, {len(faults) * FAULT_ROUNDS} faults")
+
+
 def an_archive_keeps_it_at_any_time():
     with tempfile.TemporaryDirectory() as home:
         backup, moments = Path(home, "backup"), []
@@ -328,7 +378,7 @@ def an_archive_keeps_it_at_any_time():
 
             # The same times without the common cut show that the checks can fail.
             (_, early), (_, later) = moments
-            alone = restore(cluster, backup, "--replace", "--at", later, *naming("streams", "logs", "orders"), together=False)
+            alone = restore(cluster, backup, "--replace", "--at", later, *naming("streams", "logs", "orders", "event-keys"), together=False)
             claim("are not restored with their destinations: " in alone, "a restore without the databases warns", alone)
             alone = restore(cluster, backup, "--replace", "--at", early, *naming("shop", "ledger"), together=False)
             claim("are restored without their topics" in alone, "so does one of the databases alone", alone)
@@ -412,7 +462,7 @@ def a_destination_without_an_archive_is_named():
         set_up(cluster)
         does(cluster, "keyspace", "create", "unused", "--model", "events")
         does(cluster, "backup", "create", backup)
-        archived = ("shop", "streams", "orders", "unused")
+        archived = ("shop", "streams", "orders", "event-keys", "unused")
         with archiving(cluster, backup, *naming(*archived)) as archiver:
             wait_until_archived(cluster, backup, keyspaces=archived, evidence=archiver.output)
             sql(cluster, "shop", "SET coterie.await_delivery = on; SELECT pay('only')")
@@ -424,5 +474,6 @@ def a_destination_without_an_archive_is_named():
         await_effects(cluster, "after the restore")
 
 
-main(backups_under_load_keep_the_guarantee, an_archive_keeps_it_at_any_time, a_stopped_archiver_has_the_last_commit,
-     scheduled_backups_keep_it, copies_deliver_nothing_again, a_destination_without_an_archive_is_named)
+main(backups_under_load_keep_the_guarantee, faults_after_a_restore_change_nothing, an_archive_keeps_it_at_any_time,
+     a_stopped_archiver_has_the_last_commit, scheduled_backups_keep_it, copies_deliver_nothing_again,
+     a_destination_without_an_archive_is_named, seconds=1100 + 200 * (FAULT_ROUNDS - 1))

@@ -43,7 +43,8 @@ runtime::Task<Result<ShardId>> EventKeyspaces::Find(std::string keyspace, Instan
       co_return Fail(ErrorCode::kInvalidArgument,
                      fmt::format("Keyspace '{}' holds no events.", keyspace));
     }
-    const bool needed = keyspace == keyspace::kEventKeyspace || keyspace == kEventKeys;
+    const bool needed =
+        keyspace == keyspace::kEventKeyspace || keyspace == keyspace::kEventKeys;
     if (!needed) co_return Fail(ErrorCode::kNoKeyspace, keyspace);
     keyspace::Promise promise{.name = keyspace, .partition = keyspace::Partition::kByAggregate};
     COT_CO_TRY(co_await MakeNeededKeyspace(&host_.world.executor(), &host_.control,
@@ -55,7 +56,8 @@ runtime::Task<Result<Reply>> EventKeyspaces::Ask(std::string keyspace, Request r
                                                  Instant deadline) {
   COT_CO_TRY(events::Prepare(request));
   if (request.has_encrypt()) {
-    if (keyspace == kEventKeys) co_return Fail(ErrorCode::kInvalidArgument, "It holds the keys.");
+    if (keyspace == keyspace::kEventKeys)
+      co_return Fail(ErrorCode::kInvalidArgument, "It holds the keys.");
     request.mutable_encrypt()->set_salt(events::NewId(host_.world.random()));
   }
   COT_CO_ASSIGN(const ShardId shard, co_await Find(std::move(keyspace), deadline));

@@ -13,9 +13,6 @@
 
 namespace coterie::node {
 
-/// Holds the keys of all streams that are encrypted, each as a stream of one event.
-inline constexpr std::string_view kEventKeys = "event-keys";
-
 /// The keyspaces that hold events, on a node: who is asked. What is in them is their replicas'
 /// (node/shards/event_group.h).
 class EventKeyspaces final : public Events {

@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "base/coding.h"
+#include "keyspace/events.h"
 #include "model/events/ids.h"
 #include "model/events/names.h"
 #include "model/events/prepare.h"
@@ -61,7 +62,7 @@ bool Unseal(const std::string& key, events::Event& event) {
 }  // namespace
 
 Task<Result<Reply>> EventKeyspaces::AskKeys(Request request, Instant deadline) {
-  const std::string keyspace(kEventKeys);
+  const std::string keyspace(keyspace::kEventKeys);
   // A read does not make it: it may be about to be restored.
   const bool reads = request.has_read_last();
   if (reads && host_.control.map()->Find(keyspace) == nullptr) {

@@ -32,6 +32,11 @@ std::string CommitKey(clock::HybridTime at, std::string_view id) {
   return EndingWithNumber(CommitPrefix(), at.value).append(id);
 }
 
+clock::HybridTime TimeOfCommit(std::string_view key) {
+  return clock::HybridTime(
+      NumberOfKey(key.substr(0, CommitPrefix().size() + sizeof(std::uint64_t))));
+}
+
 std::string ChunkPrefix(std::string_view id) { return RelayKey('r').append(id); }
 
 std::string ChunkKey(std::string_view id, std::uint64_t number) {
@@ -95,8 +100,11 @@ std::string UndeliveredKey(std::uint64_t number) {
   return EndingWithNumber(UndeliveredPrefix(), number);
 }
 
+std::string ConsumedPrefix() { return RelayKey('o'); }
+
 std::string ConsumedKey(std::string_view topic, std::string_view group, std::uint32_t partition) {
-  return EndingWithNumber(EndingWithName(EndingWithName(RelayKey('o'), topic), group), partition);
+  return EndingWithNumber(EndingWithName(EndingWithName(ConsumedPrefix(), topic), group),
+                          partition);
 }
 
 std::string AckPrefix() { return RelayKey('a'); }

@@ -23,6 +23,7 @@ std::string StateKey();
 
 std::string CommitPrefix();
 std::string CommitKey(clock::HybridTime at, std::string_view id);
+clock::HybridTime TimeOfCommit(std::string_view key);
 /// `id` "": of all transactions.
 std::string ChunkPrefix(std::string_view id);
 std::string ChunkKey(std::string_view id, std::uint64_t number);
@@ -41,6 +42,7 @@ std::optional<std::string> DestinationOfBatch(std::string_view key);
 std::string UndeliveredPrefix();
 std::string UndeliveredKey(std::uint64_t number);
 
+std::string ConsumedPrefix();
 std::string ConsumedKey(std::string_view topic, std::string_view group, std::uint32_t partition);
 
 std::string AckPrefix();

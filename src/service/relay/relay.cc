@@ -9,6 +9,7 @@
 #include <vector>
 
 #include "base/assert.h"
+#include "keyspace/redis_database.h"
 #include "node/route/directory.h"
 #include "resilience/backoff.h"
 #include "service/relay/ack_expiry.h"
@@ -42,6 +43,15 @@ std::vector<FinishedBatch> FinishedForStep(const std::vector<FinishedBatch>& fin
     if (some.size() == kRemovedBatchesMax || !batch.refused.empty()) break;
   }
   return some;
+}
+
+/// The default keyspace is created by its first client.
+void ForgetDroppedCaches(const placement::ClusterMap& map, effects::RelayState& state) {
+  auto& caches = *state.mutable_caches();
+  const auto is_dropped = [&map](const std::string& name) {
+    return name != keyspace::kRedisKeyspace && map.Find(name) == nullptr;
+  };
+  caches.erase(std::remove_if(caches.begin(), caches.end(), is_dropped), caches.end());
 }
 
 }  // namespace
@@ -93,9 +103,7 @@ Task<Result<effects::WakeReply>> Relay::Wake(effects::Wake wake, Instant deadlin
     const std::uint64_t sealed = state_.last_number();
     while (outgoing_ != nullptr && !outgoing_->HasFinished(destinations, sealed))
       COT_CO_TRY(co_await AwaitChange(deadline));
-    const std::string_view key = wake.await_commit();
-    const std::uint64_t commit_ms = clock::PhysicalMs(clock::HybridTime(
-        NumberOfKey(key.substr(0, CommitPrefix().size() + sizeof(std::uint64_t)))));
+    const std::uint64_t commit_ms = clock::PhysicalMs(TimeOfCommit(wake.await_commit()));
     reply.set_refused(outgoing_ != nullptr && outgoing_->HasRefusedSince(destinations, commit_ms));
   }
   reply.set_backlog_bytes(state_.backlog_bytes());
@@ -200,6 +208,7 @@ Task<Status> Relay::Step() {
                       clock::PhysicalMs(transaction->at()), &last_number);
     state.set_last_number(last_number);
     state.set_step(world_.random().Next() | 1U);
+    ForgetDroppedCaches(*directory.map(), state);
     COT_CO_TRY(StoreBatches(*transaction, batches, state));
     COT_CO_TRY(transaction->Put(StateKey(), state.SerializeAsString()));
     COT_CO_TRY(co_await transaction->Commit());

@@ -165,6 +165,8 @@ Status StoreBatches(RangeTransaction& transaction, std::span<const SealedBatch> 
     state.set_backlog_bytes(state.backlog_bytes() + one.bytes);
     state.set_backlog_effects(state.backlog_effects() +
                               static_cast<std::uint64_t>(one.batch.effects_size()));
+    const std::string& cache = one.batch.effects(0).invalidation().keyspace();
+    if (!cache.empty() && std::ranges::count(state.caches(), cache) == 0) state.add_caches(cache);
   }
   return Ok();
 }

@@ -40,7 +40,7 @@ struct TakenCommits {
 runtime::Task<Result<TakenCommits>> TakeCommits(node::RangeTransaction* transaction, Sealer* sealer,
                                                 effects::RelayState* state);
 
-/// Stores the batches, and counts them in `state`.
+/// Stores the batches, and notes their sizes and caches in `state`.
 Status StoreBatches(node::RangeTransaction& transaction, std::span<const SealedBatch> batches,
                     effects::RelayState& state);
 
