@@ -163,7 +163,8 @@ def drops_deliver_first():
             kept.run("INSERT INTO @ SELECT n, n FROM generate_series(2, 99) n")  # these wait in the table
             for name in ("patient", "hasty"):
                 connect(demo, name).execute(f"SELECT coterie.publish('direct', '{name}')")
-            for words in (("view", "drop", "kept"), ("keyspace", "drop", "patient", "--yes")):
+            for words in (("view", "drop", "kept"), ("keyspace", "drop", "patient", "--yes"),
+                          ("keyspace", "replace", "patient", "--with", "unused", "--yes")):
                 done = demo.coterie(*words)
                 claim(done.code != 0 and "not yet delivered" in done.err and "--force" in done.err, f"{words} is refused", done)
             does(demo, "view", "drop", "lost", "--force")

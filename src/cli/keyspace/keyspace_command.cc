@@ -331,7 +331,8 @@ int ReplaceWithCopy(const KeyspaceOptions& options) {
     return Complain(Error{ErrorCode::kBeingRestored, Outcome::kNotApplied, copy.name});
   const Status confirmed = ConfirmDrop(options);
   if (!confirmed) return Complain(confirmed.error());
-  const Result<Json> replaced = ReplaceKeyspace(options.cluster, options.name, source);
+  const Result<Json> replaced = ReplaceKeyspace(options.cluster, options.name, source,
+                                                options.discards_effects ? "&force=1" : "");
   if (!replaced) return Complain(replaced.error());
   fmt::print("{}\n", options.format == OutputFormat::kJson
                          ? replaced->ToText()
@@ -519,6 +520,8 @@ void AddReplaceOptions(Command& c, KeyspaceOptions& o) {
       ->Required()
       ->Validate(NameComplaint);
   c.AddFlag("--yes", o.yes, "do not ask for confirmation");
+  c.AddFlag("--force", o.discards_effects,
+            "discard the records and events that it has yet to deliver");
 }
 
 void AddCreateOptions(Command& c, KeyspaceOptions& o) {

@@ -3,9 +3,12 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <optional>
 
 #include "base/feature.h"
 #include "keyspace/staging.h"
+#include "node/kind/ranges.h"
+#include "service/relay/layout.h"
 #include "service/relay/relay_client.h"
 
 namespace coterie::door::admin {
@@ -16,6 +19,7 @@ namespace {
 
 /// Enough for an election.
 constexpr Duration kBacklogQueryTimeout = 3s;
+constexpr Duration kBacklogQueryPause = 100ms;
 
 /// Half is enough, since a replica that is still joining has no vote.
 bool MayHaveQuorum(const Call& call, const placement::Shard& shard) {
@@ -23,6 +27,20 @@ bool MayHaveQuorum(const Call& call, const placement::Shard& shard) {
     return call.parts.detector->HealthOf(replica.node).health != node::Health::kDead;
   };
   return 2 * std::ranges::count_if(shard.replicas, is_live) >= std::ssize(shard.replicas);
+}
+
+/// Whether the keyspace's relay has ever had work; nullopt: the keyspace cannot be read.
+Task<std::optional<bool>> HasRelayState(Call* call, std::string keyspace, Instant until) {
+  while (call->Now() < until && DropAwaitsEffects(*call, keyspace)) {
+    const Instant deadline = std::min(until, call->Now() + kBacklogQueryTimeout);
+    const auto reader = call->parts.directory->ranges()->Begin(
+        keyspace, {.isolation = txn::Isolation::kSnapshot}, deadline);
+    if (!reader) break;
+    const auto state = co_await (*reader)->Get(relay::StateKey());
+    if (state) co_return state->has_value();
+    co_await runtime::Sleep(call->node.world().executor(), kBacklogQueryPause);
+  }
+  co_return std::nullopt;
 }
 
 }  // namespace
@@ -41,9 +59,12 @@ Task<Status> AwaitEffectsBeforeDrop(Call* call, std::string keyspace, Instant un
   if (!DropAwaitsEffects(*call, keyspace)) co_return Ok();
   node::RelayClient relay(call->node.world(), *call->parts.relays, *call->parts.directory);
   const Instant began = call->Now();
-  co_await relay.RefreshBacklog(keyspace, began + kBacklogQueryTimeout);
+  const std::optional<bool> has_state = co_await HasRelayState(call, keyspace, until);
+  // The first effects of a keyspace may be waiting for their step.
+  if (has_state == false)
+    co_await relay.RefreshBacklog(keyspace, call->Now() + kBacklogQueryTimeout);
   Status delivered;
-  if (relay.BacklogOf(keyspace) > 0)
+  if (has_state == true || relay.BacklogOf(keyspace) > 0)
     delivered = co_await relay.AwaitAll(keyspace, std::max(until, call->Now() + 1s));
   call->deadline += call->Now() - began;
   if (delivered || delivered.error().code == ErrorCode::kNoKeyspace) co_return Ok();

@@ -15,8 +15,8 @@ inline constexpr Duration kDropDeliveryTimeout = 10s;
 bool DropAwaitsEffects(const Call& call, const std::string& keyspace);
 
 /// Waits for the delivery of what the keyspace has committed, and extends the call's deadline by
-/// that time. A keyspace whose relay does not respond passes, since it may be beyond repair. Error:
-/// kInvalidArgument, a backlog remains at `until`.
+/// that time. A keyspace that cannot be read until then passes, since it may be beyond repair.
+/// Error: kInvalidArgument, a backlog remains at `until`.
 runtime::Task<Status> AwaitEffectsBeforeDrop(Call* call, std::string keyspace, Instant until);
 
 }  // namespace coterie::door::admin

@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "base/feature.h"
+#include "door/admin/pending_effects.h"
 #include "keyspace/redis_database.h"
 #include "keyspace/staging.h"
 #include "keyspace/streams.h"
@@ -97,8 +98,11 @@ AsyncResponse ReplaceKeyspace(Call* call) {
       co_return Fail(ErrorCode::kInvalidArgument, "'topics' is only for a restore of 'streams'.");
     co_return co_await ReplaceTopics(call, source);
   }
-  if (!staged && !repeated)
+  if (!staged && !repeated) {
     COT_CO_TRY(CheckCopyFits(*call->parts.control, home->promise, wanted.target));
+    COT_CO_TRY(
+        co_await AwaitEffectsBeforeDrop(call, wanted.target, call->Now() + kDropDeliveryTimeout));
+  }
   // The default stream keyspace brings its catalog with it.
   node::StreamPlaces* streams = nullptr;
   if (staged && keyspace::HoldsStreams(home->promise) &&
