@@ -125,15 +125,16 @@ RowChanges EffectRows::Redelivery() const {
     if (key.starts_with(relay::UndeliveredPrefix()))
       refused.insert(ParseRelayRow<effects::Undelivered>(value).effect().event().id());
   }
-  const auto is_listed = [&refused](const effects::Effect& effect) {
-    return effect.has_event() && refused.contains(effect.event().id());
-  };
   auto state = ParseRelayRow<effects::RelayState>(stored->second);
   RowChanges changes;
   for (const auto& [key, value] : removed_) {
     auto batch = ParseRelayRow<effects::Batch>(value);
     auto& all = *batch.mutable_effects();
-    all.erase(std::remove_if(all.begin(), all.end(), is_listed), all.end());
+    // An event's position in its batch is its sequence number, so a listed one leaves a gap.
+    for (effects::Effect& effect : all) {
+      if (effect.has_event() && refused.contains(effect.event().id()))
+        effect.mutable_event()->clear_id();
+    }
     if (all.empty() || rows_.contains(key)) continue;
     state.set_backlog_bytes(state.backlog_bytes() + batch.ByteSizeLong());
     state.set_backlog_effects(state.backlog_effects() + static_cast<std::uint64_t>(all.size()));

@@ -210,6 +210,21 @@ Result<std::string> RestoreRaised(const RestoreSpec& spec, AdminSession& session
   return fmt::format("{}Its revisions continue above {}.\n", done, raised.moment().revision);
 }
 
+/// Events are restored to their last window that has ended by `at_ms`, and their keys must be no
+/// older. Nor may they be much newer, or they would lack those that were shredded later.
+Result<std::uint64_t> TimeOfEventKeys(OpenBackup& backup, const BackedUpKeyspace& keys,
+                                      std::uint64_t at_ms) {
+  std::uint64_t events_ms = 0;
+  for (const BackedUpKeyspace& each : backup.manifest.keyspaces) {
+    if (each.name == keys.name || ArchiveModelOf(each.declared) != ArchiveModel::kEvents) continue;
+    COT_ASSIGN(const auto state, LastStateEndedBy(backup, each, at_ms));
+    if (state) events_ms = std::max(events_ms, state->ended_ms);
+  }
+  if (events_ms <= EarliestMoment(keys).at_ms) return at_ms;
+  COT_ASSIGN(const auto state, FirstStateCompleteAt(backup, keys, events_ms));
+  return state ? std::max(at_ms, state->ended_ms) : kAfterAllWindows.at_ms;
+}
+
 Result<std::string> RestoreMerged(const RestoreSpec& spec, AdminSession& session,
                                   OpenBackup& backup, const BackedUpKeyspace& from,
                                   const std::string& name, const PastTarget& target) {
@@ -218,10 +233,8 @@ Result<std::string> RestoreMerged(const RestoreSpec& spec, AdminSession& session
   const bool to_end = until.at_ms >= from.archived.at_ms;
   BackupMoment last = to_end ? kAfterAllWindows : until;
   if (target.cut != nullptr) last = {0, target.cut->members.at(&from).until_ms};
-  // Events are restored to the last window that has ended, and their keys must be no older.
   if (from.name == keyspace::kEventKeys && last.at_ms < from.archived.at_ms) {
-    COT_ASSIGN(const auto keys, FirstStateCompleteAt(backup, from, last.at_ms));
-    last.at_ms = keys ? std::max(last.at_ms, keys->ended_ms) : kAfterAllWindows.at_ms;
+    COT_ASSIGN(last.at_ms, TimeOfEventKeys(backup, from, last.at_ms));
   }
   BackupManifest manifest = backup.manifest;
   manifest.id = IdOfPast(backup.manifest, until);

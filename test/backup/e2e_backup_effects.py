@@ -29,6 +29,7 @@ TOGETHER = ("shop", "ledger", "streams", "logs", "orders", "event-keys", "cache"
 FAULT_ROUNDS = int(os.environ.get("FAULT_ROUNDS", "1"))
 CACHE_DATABASE, CACHED = 9, 20000
 PARTITIONS = 2
+COUNT_UNDELIVERED = "SELECT count(*) FROM coterie.undelivered(max => 1000)"
 SCHEMA = """
 CREATE TABLE counter AS SELECT 0 AS last;
 CREATE TABLE paid (number int PRIMARY KEY, input text);
@@ -349,8 +350,8 @@ def faults_after_a_restore_change_nothing():
                     does(cluster, "fault", *(word.format(*nodes) for word in fault))
                     time.sleep(3)
                     does(cluster, "fault", "heal")
-                    if fault[0] in ("power-cut", "kill"):
-                        does(cluster, "fault", "restart", *nodes[:len(fault) - 1])
+                    for node in filter(cluster.process_gone, nodes):
+                        does(cluster, "fault", "restart", node)
                     pipeline.advance()
             cluster.wait_until_healthy()
             check_restored(cluster, pipeline.sent)
@@ -456,6 +457,27 @@ def copies_deliver_nothing_again():
         claim("only the table is restored" in text, "a table is restored without its effects", text)
 
 
+def a_refused_event_displaces_no_other():
+    with Cluster(NODES) as cluster:
+        backup = cluster.path / "backup"
+        set_up(cluster)
+        does(cluster, "events", "append", "orders", "closed", "Opened", '{"number": -1}')
+        does(cluster, "events", "delete", "orders", "closed", "--tombstone")
+        does(cluster, "backup", "create", backup)
+        with archiving(cluster, backup) as archiver:
+            wait_until_archived(cluster, backup, keyspaces=TOGETHER, evidence=archiver.output)
+            sql(cluster, "shop", """SET coterie.await_delivery = on;
+                SELECT coterie.append_event('orders', (ARRAY['open', 'closed'])[n % 2 + 1], 'Paid', jsonb_build_object('number', n))
+                FROM generate_series(1, 1000) n""")
+            wait_for("the refused events are listed", lambda: column(cluster, "shop", COUNT_UNDELIVERED) == [500])
+            moment = now()
+            wait_until_archived(cluster, backup, keyspaces=TOGETHER, evidence=archiver.output)
+        restore(cluster, backup, "--replace", "--at", moment, *naming(*TOGETHER))
+        await_relays(cluster)
+        claim([number for number in events(cluster) if number > 0] == list(range(2, 1001, 2)), "each other event is there once")
+        claim(column(cluster, "shop", COUNT_UNDELIVERED) == [500], "and each refused one is listed once")
+
+
 def a_destination_without_an_archive_is_named():
     with Cluster(NODES) as cluster:
         backup = cluster.path / "backup"
@@ -466,8 +488,11 @@ def a_destination_without_an_archive_is_named():
         with archiving(cluster, backup, *naming(*archived)) as archiver:
             wait_until_archived(cluster, backup, keyspaces=archived, evidence=archiver.output)
             sql(cluster, "shop", "SET coterie.await_delivery = on; SELECT pay('only')")
+            moment = now()
             archiver.process.send_signal(signal.SIGTERM)
             claim(archiver.process.wait(timeout=300) == 0, "the archiver stops", archiver.output())
+        restore(cluster, backup, "--replace", "--at", moment, *naming("shop", "cache"), together=False)
+        wait_for("a cache needs no archive", lambda: invalidated(cluster) == [1], evidence=lambda: invalidated(cluster))
         text = restore(cluster, backup, "--everything", "--replace", together=False)
         claim("without their rows in them: logs." in text and "exactly once" in text, "the others are restored together", text)
         claim(records(cluster, "out") == ["1"], "the last record is restored")
@@ -475,5 +500,5 @@ def a_destination_without_an_archive_is_named():
 
 
 main(backups_under_load_keep_the_guarantee, faults_after_a_restore_change_nothing, an_archive_keeps_it_at_any_time,
-     a_stopped_archiver_has_the_last_commit, scheduled_backups_keep_it, copies_deliver_nothing_again,
+     a_stopped_archiver_has_the_last_commit, scheduled_backups_keep_it, copies_deliver_nothing_again, a_refused_event_displaces_no_other,
      a_destination_without_an_archive_is_named, seconds=1100 + 200 * (FAULT_ROUNDS - 1))

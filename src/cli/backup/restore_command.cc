@@ -213,7 +213,8 @@ Result<Json> RestoreData(const BackupOptions& options, AdminSession& session, Op
     if (cut.members.contains(from)) {
       done = RestoreAtCut(spec, session, backup, *from, to, cut, options.scratch);
     } else {
-      done = options.at.empty()
+      // A cache that is no member has no archived writes, and may have no archive.
+      done = options.at.empty() || std::ranges::count(cut.caches, from) > 0
                  ? RestoreSelected(spec, session, backup, *from, to)
                  : RestorePast(spec, session, backup, *from, to, at, options.scratch);
     }

@@ -33,6 +33,11 @@ constexpr std::size_t kInvalidationsAtOnce = 64;
 constexpr const char* kInvalidationScript =
     "#!lua flags=allow-oom\nredis.call('SET', KEYS[1], '') return redis.call('DEL', KEYS[1])";
 
+/// A restore leaves an event without its ID in a batch if that event is already undelivered.
+bool IsGap(const effects::Effect& effect) {
+  return effect.has_event() && effect.event().id().empty();
+}
+
 /// One attempt at a batch.
 class DeliveryAttempt {
  public:
@@ -113,6 +118,7 @@ Task<Result<bool>> DeliveryAttempt::IsFinal(Error error, std::string name) {
 }
 
 void DeliveryAttempt::Refuse(const effects::Effect& effect, const Error& why) {
+  if (IsGap(effect)) return;
   effects::Undelivered& one = refused_.emplace_back();
   *one.mutable_effect() = effect;
   one.set_reason(Describe(why));
@@ -179,7 +185,7 @@ int DeliveryAttempt::CountOfAppend(int begin) const {
   for (; end < effects_.size() && streams.size() < kStreamsOfAppendMax; ++end) {
     const effects::Event& event = effects_[end].event();
     const effects::Event& before = effects_[end - 1].event();
-    if (event.user() != before.user()) break;
+    if (event.user() != before.user() || IsGap(effects_[end])) break;
     if (event.stream() != before.stream() && !streams.insert(event.stream()).second) break;
   }
   return end - begin;
@@ -214,7 +220,8 @@ Task<Status> DeliveryAttempt::AppendEvents() {
   const std::string& keyspace = effects_[0].event().keyspace();
   for (int begin = 0, count = 0; begin < effects_.size(); begin += count) {
     COT_CO_TRY(CheckNotRestoring(keyspace));
-    count = CountOfAppend(begin);
+    count = IsGap(effects_[begin]) ? 1 : CountOfAppend(begin);
+    if (IsGap(effects_[begin])) continue;
     const auto reply = co_await AppendRange(begin, count);
     if (reply && !reply->has_conflict()) continue;
     if (!reply) {
