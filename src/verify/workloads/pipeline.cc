@@ -42,6 +42,8 @@ class PipelineGenerator final : public Generator {
   Task<void> Finish(Client* client, Instant deadline) override {
     std::map<std::string, std::int64_t> cursors;
     Duration pause = 50ms;
+    // A later fault may have lost a row that was there when its record was read.
+    unchecked_.insert(seen_.begin(), seen_.end());
     for (std::size_t round = 0;; ++round) {
       const std::size_t endpoint = round % client->endpoints();
       client->StartSession();
