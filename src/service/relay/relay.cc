@@ -26,6 +26,10 @@ namespace {
 constexpr Duration kRelayStepTimeout = 10s;
 /// Under load, the commits of this time share a step and their batches.
 constexpr Duration kRelayStepInterval = 20ms;
+/// Each batch costs its destination a replicated write, however small it is. So the interval grows
+/// with the number of batches that concurrent commits have caused, unless somebody waits.
+constexpr Duration kRelayIntervalOfBatch = 15ms;
+constexpr Duration kRelayStepIntervalMax = 100ms;
 /// How long finished batches wait for a step that is due anyway.
 constexpr Duration kRelayCleanupDelay = 100ms;
 /// These two cover a lost Wake: for a keyspace that has had effects, and for any other.
@@ -91,6 +95,7 @@ Task<Status> Relay::AwaitChange(Instant deadline) {
 Task<Result<effects::WakeReply>> Relay::Wake(effects::Wake wake, Instant deadline) {
   woken_ = true;
   woken_at_ = world_.Now();
+  if (!wake.await_commit().empty()) awaited_ = true;
   changed_.NotifyAll();
   const std::uint64_t earlier = steps_begun_;
   while (steps_done_ <= earlier) COT_CO_TRY(co_await AwaitChange(deadline));
@@ -113,7 +118,7 @@ Task<Result<effects::WakeReply>> Relay::Wake(effects::Wake wake, Instant deadlin
 Task<void> Relay::Run() {
   (void)co_await changed_.WaitUntil(world_.Now() + (woken_ ? 0s : kRelayStartDelay));
   for (resilience::Backoff backoff(resilience::kPeerRetry);;) {
-    woken_ = false;
+    woken_ = awaited_ = false;
     step_began_ = world_.Now();
     const std::uint64_t step = ++steps_begun_;
     const Status done = co_await Step();
@@ -148,7 +153,7 @@ Task<void> Relay::AwaitWork() {
   const bool is_active = job_ || woken_at_ + kIdleRelayPoll > world_.Now();
   Instant due = world_.Now() + (is_active ? kActiveRelayPoll : kIdleRelayPoll);
   for (;;) {
-    if (woken_) due = std::min(due, step_began_ + kRelayStepInterval);
+    if (woken_) due = std::min(due, step_began_ + (awaited_ ? kRelayStepInterval : interval_));
     if (outgoing_ != nullptr && !outgoing_->finished().empty()) {
       const std::vector<FinishedBatch>& finished = outgoing_->finished();
       const bool is_urgent =
@@ -201,12 +206,14 @@ Task<Status> Relay::Step() {
   COT_CO_TRY(RemoveFinished(*transaction, finished, state));
   Sealer sealer([this](const std::string& topic) { return BatchLimitOf(*host_.streams, topic); });
   COT_CO_ASSIGN(TakenCommits taken, co_await TakeCommits(transaction.get(), &sealer, &state));
+  std::size_t shared_batches = 0;
   if (taken.rows > 0 || !finished.empty() || state.unfinished() != state_.unfinished()) {
     std::uint64_t last_number = state.last_number();
     std::vector<SealedBatch> batches =
         sealer.Finish(ProducerOfKeyspace(host_.cluster_id, first_shard_),
                       clock::PhysicalMs(transaction->at()), &last_number);
     state.set_last_number(last_number);
+    shared_batches = std::min(batches.size(), taken.rows);
     state.set_step(world_.random().Next() | 1U);
     ForgetDroppedCaches(*directory.map(), state);
     COT_CO_TRY(StoreBatches(*transaction, batches, state));
@@ -219,6 +226,9 @@ Task<Status> Relay::Step() {
     for (SealedBatch& batch : batches) outgoing_->Offer(std::move(batch));
   }
   next_commit_ = std::move(taken.next);
+  interval_ =
+      std::clamp<Duration>(static_cast<std::int64_t>(shared_batches) * kRelayIntervalOfBatch,
+                           kRelayStepInterval, kRelayStepIntervalMax);
   co_return Ok();
 }
 

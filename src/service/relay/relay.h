@@ -57,7 +57,9 @@ class Relay {
   std::string next_commit_;            // as TakenCommits::next of that one
   std::uint64_t removed_effects_ = 0;  // since the last report
   std::uint64_t reported_backlog_ = 0;
+  Duration interval_{};  // from the last step to the next
   bool woken_ = false;
+  bool awaited_ = false;  // a Wake since the last step waits for a delivery
   bool stopped_ = false;
   Instant woken_at_ = Instant::min();
   Instant step_began_ = Instant::min();
