@@ -59,7 +59,8 @@ Task<Status> AwaitEffectsBeforeDrop(Call* call, std::string keyspace, Instant un
   if (!DropAwaitsEffects(*call, keyspace)) co_return Ok();
   node::RelayClient relay(call->node.world(), *call->parts.relays, *call->parts.directory);
   const Instant began = call->Now();
-  const std::optional<bool> has_state = co_await HasRelayState(call, keyspace, until);
+  const std::optional<bool> has_state =
+      co_await HasRelayState(call, keyspace, std::max(until, began + kBacklogQueryTimeout));
   // The first effects of a keyspace may be waiting for their step.
   if (has_state == false)
     co_await relay.RefreshBacklog(keyspace, call->Now() + kBacklogQueryTimeout);
