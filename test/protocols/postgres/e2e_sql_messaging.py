@@ -342,17 +342,6 @@ def stored_batches_survive_crashes(demo):
     holds(demo, "crash", list(map(str, range(50))), "a relay resumes without being woken")
 
 
-def effects_wait_for_version_12(_demo):
-    with SqlCluster(nodes=1, environment={"COTERIE_HOLD_VERSION": "11"}) as demo:
-        create(demo, "early")
-        with session(demo) as one:
-            expect(one, *[(f"SELECT * FROM coterie.{call}", "0A000") for call in (
-                "publish('early', 'x')", "consume('early', 'g')", "consumed('early', 'g', 0, 0)", "seek('early', 'g')",
-                "ack('early', '0-0-1')", "append_event('eventstore', 's', 't', '{}')", "invalidate('redis', 'k')", "redeliver()")])
-            does(demo, "upgrade", "finalize")
-            wait_for("it works after the upgrade", lambda: isinstance(ask(one, "SELECT coterie.publish('early', 'x')"), list))
-
-
 def grants_are_the_callers(demo):
     create(demo, "open-1")
     create(demo, "secret")
@@ -378,4 +367,4 @@ if __name__ == "__main__":
          consumers_never_skip, a_consumer_finds_the_rows_of_its_records, a_drop_waits_for_the_delivery, a_kafka_consumer_deduplicates,
          queue_messages_are_processed_once, events_keep_their_order,
          an_invalidation_aborts_a_filler, a_backlog_is_bounded_and_visible, refused_records_are_kept, stored_batches_survive_crashes,
-         effects_wait_for_version_12, grants_are_the_callers, cluster=SqlCluster())
+         grants_are_the_callers, cluster=SqlCluster())

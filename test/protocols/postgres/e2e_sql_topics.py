@@ -339,6 +339,9 @@ def definitions_wait_for_version_12():
         sql.fails("CREATE VIEW v AS SELECT FROM coterie.topic('early')", "0A000", "upgraded")
         done = demo.coterie("view", "create", "v", "--from", "early", "--as", "SELECT count(*) FROM early")
         claim(done.code != 0 and "upgraded" in done.err, "an older node could not maintain the view", done)
+        for call in ("publish('early', 'x')", "consume('early', 'g')", "consumed('early', 'g', 0, 0)", "seek('early', 'g')",
+                     "ack('early', '0-0-1')", "append_event('eventstore', 's', 't', '{}')", "invalidate('redis', 'k')", "redeliver()"):
+            sql.fails(f"SELECT * FROM coterie.{call}", "0A000", "format version 12")
 
 
 def a_large_topic_streams():
