@@ -52,6 +52,12 @@ Status FollowSplits(const placement::Keyspace& keyspace, std::vector<ShardPositi
   return Ok();
 }
 
+/// No replica serves a shard for a moment after its creation or its split, although none has
+/// failed.
+bool IsBetweenMaps(const Error& error) {
+  return error.code == ErrorCode::kNotReplica || error.code == ErrorCode::kStaleEpoch;
+}
+
 }  // namespace
 
 CellsFeed::CellsFeed(runtime::World& world, ShardClient& shards, std::string keyspace, From from,
@@ -118,29 +124,33 @@ Task<Status> CellsFeed::Begin() {
 
 /// Errors: those after which there is nothing more to be had. Others are in the round.
 Task<Status> CellsFeed::AskAll(Round* round) {
-  const View view = directory_.Find(keyspace_);
-  if (view.keyspace == nullptr || placement::IdentityOf(*view.keyspace).value != position_.shard) {
-    co_return Fail(ErrorCode::kNoKeyspace, keyspace_);
-  }
-  const std::size_t count = view.keyspace->shards.size();
-  if (!position_.shards.empty()) {
-    Status followed = FollowSplits(*view.keyspace, position_.shards);
-    if (!followed && IsOver(followed.error())) co_return followed;
-    if (!followed) {
-      round->failure = std::move(followed.error());
-      co_return Ok();
-    }
-  }
-  if (round->bytes > 0) round->bytes = round->bytes / count + 1;
-  round->keyspace = view.keyspace;
-  round->told.resize(count);
-  round->rendered.resize(count);
+  const Round unasked = *round;
+  const Instant give_up = world_.Now() + kAnswerWithin;
   const auto ask = [&](std::size_t i) { return AskShard(round, i); };
-  co_await runtime::ForEachAtOnce(&world_.executor(), count, count, &ask);
-  if (round->failure && IsOver(*round->failure)) {
-    co_return std::unexpected(std::move(*round->failure));
+  for (;;) {
+    const View view = directory_.Find(keyspace_);
+    if (view.keyspace == nullptr ||
+        placement::IdentityOf(*view.keyspace).value != position_.shard) {
+      co_return Fail(ErrorCode::kNoKeyspace, keyspace_);
+    }
+    Status followed =
+        position_.shards.empty() ? Ok() : FollowSplits(*view.keyspace, position_.shards);
+    if (followed) {
+      const std::size_t count = view.keyspace->shards.size();
+      if (round->bytes > 0) round->bytes = (round->bytes / count) + 1;
+      round->keyspace = view.keyspace;
+      round->told.resize(count);
+      round->rendered.resize(count);
+      co_await runtime::ForEachAtOnce(&world_.executor(), count, count, &ask);
+    } else {
+      round->failure = std::move(followed.error());
+    }
+    if (!round->failure) co_return Ok();
+    if (IsOver(*round->failure)) co_return std::unexpected(std::move(*round->failure));
+    if (!IsBetweenMaps(*round->failure) || world_.Now() >= give_up) co_return Ok();
+    *round = unasked;
+    co_await runtime::Sleep(world_.executor(), kLook);
   }
-  co_return Ok();
 }
 
 Task<void> CellsFeed::AskShard(Round* round, std::size_t i) {

@@ -242,6 +242,45 @@ TEST(CellsFeed, TellsWhatTheKeyspaceHolds) {
   EXPECT_LT(begun_anew, 6u);
 }
 
+TEST(CellsFeed, WaitsForReplicasThatHaveNotOpenedTheShardYet) {
+  std::map<NodeId, std::weak_ptr<Parts>> parts;
+  ReplicaCluster cluster(/*seed=*/1, kNodes);
+  cluster.beside = [&](const ReplicaCluster::Node& node) {
+    auto made = std::make_shared<Parts>(node);
+    parts[node.id] = made;
+    return made;
+  };
+  const auto promise = [](std::string name) {
+    return ReplicaCluster::Promise(std::move(name), 1, 2, keyspace::Conflict::kCrdt,
+                                   keyspace::Durability::kQuorumFsync);
+  };
+  cluster.AddKeyspace(promise("older"), cluster.Nodes());
+  cluster.StartAll();
+  cluster.sim().RunFor(1s);
+  const NodeId reader(1);
+  cluster.control.deaf = {NodeId(2), NodeId(3)};
+  cluster.AddKeyspace(promise("ks"), {NodeId(2), NodeId(3)});
+  const auto read = [&] {
+    const auto answer = std::make_shared<std::optional<Result<feed::Page>>>();
+    cluster.On(reader, [&, answer](LeaderlessReplicas&, runtime::World& world) {
+      return ReadPage(&world, parts[reader].lock(), std::string(Feeds::kNow), 1000, answer);
+    });
+    return answer;
+  };
+
+  const Answer refused = read();
+  ASSERT_TRUE(cluster.RunUntil([&] { return refused->has_value(); }));
+  ASSERT_FALSE(refused->value().has_value());
+  EXPECT_EQ(refused->value().error().code, ErrorCode::kNotReplica);
+
+  const Answer served = read();
+  cluster.sim().RunFor(1s);
+  cluster.control.deaf.clear();
+  cluster.control.Tell();
+  ASSERT_TRUE(cluster.RunUntil([&] { return served->has_value(); }));
+  EXPECT_TRUE(served->value().has_value()) << Describe(served->value().error());
+}
+
 TEST(CellsFeed, MistakesAreNoticed) {
   std::string noticed;
   for (std::uint64_t seed = 1; seed <= 12 && noticed.empty(); ++seed) {
