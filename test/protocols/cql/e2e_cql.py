@@ -210,10 +210,11 @@ def values_expire(demo):
 
 def a_conditional_batch_can_refill_a_partition(demo):
     session = connect(demo)
-    session.execute("INSERT INTO wide (p, c, v) VALUES (1, 1, 0) IF NOT EXISTS")
-    session.execute("BEGIN BATCH DELETE FROM wide WHERE p = 1; INSERT INTO wide (p, c, v) VALUES (1, 2, 0) IF NOT EXISTS APPLY BATCH")
-    claim(list(session.execute("SELECT c FROM wide WHERE p = 1")) == [(2,)], "only the new row is left")
-    claim(list(session.execute("SELECT count(*) FROM wide WHERE p = 1")) == [(1,)], "it is counted once")
+    session.execute("CREATE TABLE refilled (p int, c int, v int, PRIMARY KEY (p, c))")
+    session.execute("INSERT INTO refilled (p, c, v) VALUES (1, 1, 0) IF NOT EXISTS")
+    session.execute("BEGIN BATCH DELETE FROM refilled WHERE p = 1; INSERT INTO refilled (p, c, v) VALUES (1, 2, 0) IF NOT EXISTS APPLY BATCH")
+    claim(list(session.execute("SELECT c FROM refilled WHERE p = 1")) == [(2,)], "only the new row is left")
+    claim(list(session.execute("SELECT count(*) FROM refilled WHERE p = 1")) == [(1,)], "it is counted once")
     session.execute("BEGIN BATCH DELETE FROM kv WHERE k = 55; INSERT INTO kv (k) VALUES (55) IF NOT EXISTS APPLY BATCH")
     claim(list(session.execute("SELECT k FROM kv WHERE k = 55")) == [(55,)], "so it is without clustering columns")
 
@@ -255,7 +256,7 @@ def error_code(demo, sent, version=4):
         return struct.unpack(">i", responses.read(4))[0] if header[4] == 0 else None
 
 
-def bad_input_gets_an_error(demo):
+def send_bad_input(demo, rounds):
     protocol, syntax, invalid = 0x000A, 0x2000, 0x2200
     select = b"SELECT * FROM app.kv WHERE k "
     cases = [
@@ -272,11 +273,21 @@ def bad_input_gets_an_error(demo):
         (query(b"CREATE TABLE app.t (k " + b"frozen<list<" * 10_000), invalid),
         (query(('SELECT "' + "é" * 30_000 + '" FROM app.kv').encode()), invalid),
     ]
-    status = Path(f"/proc/{demo.coterie_state()['nodes'][0]['pid']}/status")
-    for sent, expected in cases * 20:
-        claim(error_code(demo, sent) == expected, f"{sent[:60]} gets error {expected:#x}", error_code(demo, sent))
+    for sent, expected in cases * rounds:
+        code = error_code(demo, sent)
+        claim(code == expected, f"{sent[:60]} gets error {expected:#x}", code)
     claim(error_code(demo, b"\x09\0\2\0\0\0" + bytes(9) + struct.pack("<I", zlib.crc32(b"")), 5) == protocol, "so does a wrong checksum")
     claim(error_code(demo, query(select + b"= 1")) is None, "the node still serves")
+
+
+def bad_input_gets_an_error(demo):
+    send_bad_input(demo, rounds=1)
+
+
+def refused_requests_do_not_fill_memory(demo):
+    """A case of its own, because a node with ASan needs more than this bound for the sanitizer's bookkeeping."""
+    status = Path(f"/proc/{demo.coterie_state()['nodes'][0]['pid']}/status")
+    send_bad_input(demo, rounds=40)
     peak_mib = int(re.search(r"VmHWM:\s*(\d+)", status.read_text())[1]) >> 10
     claim(peak_mib < 512, "it has stayed within its memory", peak_mib)
 
@@ -519,6 +530,7 @@ if __name__ == "__main__":
         a_failed_condition_shows_only_what_it_read,
         a_future_timestamp_causes_a_warning,
         bad_input_gets_an_error,
+        refused_requests_do_not_fill_memory,
         an_error_leaves_the_connection_usable,
         dead_data_does_not_count_towards_a_row,
         a_backup_restores_rows_and_schema,
