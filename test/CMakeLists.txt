@@ -136,6 +136,7 @@ coterie_cluster_test(protocol_applications_long applications/protocol_applicatio
 coterie_cluster_test(spring_cloud_aws_long applications/spring_cloud_aws.py PACKAGES spring_cloud_aws)
 coterie_cluster_test(backup_drawn_long backup/e2e_backup_drawn.py ENVIRONMENT NODES=3 SEEDS=2,3 TIMEOUT 1800)
 coterie_cluster_test(backup_effects_long backup/e2e_backup_effects.py ENVIRONMENT NODES=4 TIMEOUT 1800)
+coterie_cluster_test(backup_effects_faults_long backup/e2e_backup_effects.py ARGS faults_after ENVIRONMENT FAULT_ROUNDS=30 TIMEOUT 7200)
 coterie_cluster_test(backup_schedules_long backup/backup_schedules_long.py)
 coterie_cluster_test(package_systemd_long deployment/package_systemd.py)
 coterie_cluster_test(catch_up_probe_long deployment/catch_up_probe_long.py)

@@ -12,6 +12,7 @@ import signal
 import tempfile
 import threading
 import time
+from concurrent.futures import ThreadPoolExecutor
 from datetime import UTC, datetime
 from pathlib import Path
 
@@ -29,7 +30,6 @@ TOGETHER = ("shop", "ledger", "streams", "logs", "orders", "event-keys", "cache"
 FAULT_ROUNDS = int(os.environ.get("FAULT_ROUNDS", "1"))
 CACHE_DATABASE, CACHED = 9, 20000
 PARTITIONS = 2
-COUNT_UNDELIVERED = "SELECT count(*) FROM coterie.undelivered(max => 1000)"
 SCHEMA = """
 CREATE TABLE counter AS SELECT 0 AS last;
 CREATE TABLE paid (number int PRIMARY KEY, input text);
@@ -96,7 +96,7 @@ def events(cluster):
     found, page = [], {"next": 0, "more": True}
     while page["more"]:
         page = cluster.admin("GET", f"/events/orders/read?count=1000&from={page['next']}")
-        found += [event["data"]["number"] for event in page["events"]]
+        found += [event["data"]["number"] for event in page["events"] if not event["type"].startswith("$")]
     return found
 
 
@@ -204,9 +204,11 @@ class Pipeline:
 
     def advance(self):
         """Waits until more inputs have passed through all of it."""
-        wanted = len(self.sent) + 20
-        wait_for("the pipeline advances", lambda: len(column(self.cluster, "ledger", "SELECT 1 FROM booked")) >= wanted,
-                 evidence=lambda: self.errors)
+        def booked():
+            return column(self.cluster, "ledger", "SELECT count(*) FROM booked")[0]
+
+        wanted = max(len(self.sent), booked()) + 20
+        wait_for("the pipeline advances", lambda: booked() >= wanted, evidence=lambda: self.errors)
 
 
 def await_relays(cluster):
@@ -458,24 +460,44 @@ def copies_deliver_nothing_again():
 
 
 def a_refused_event_displaces_no_other():
-    with Cluster(NODES) as cluster:
-        backup = cluster.path / "backup"
+    """A batch with a refused event is sent event by event, so the events are mostly cut within one."""
+    commit = """SET coterie.await_delivery = on;
+        SELECT coterie.append_event('orders', 'closed', 'Paid', '{}');
+        WITH added AS (INSERT INTO paid SELECT generate_series(1, 100) + (SELECT count(*) FROM paid) RETURNING number)
+        SELECT coterie.append_event('orders', 'open', 'Paid', jsonb_build_object('number', number)) FROM added"""
+    with Cluster(NODES) as cluster, ThreadPoolExecutor() as pool:
         set_up(cluster)
         does(cluster, "events", "append", "orders", "closed", "Opened", '{"number": -1}')
         does(cluster, "events", "delete", "orders", "closed", "--tombstone")
+        sql(cluster, "shop", commit)
+        backup = pool.submit(does, cluster, "backup", "create", cluster.path / "backup")
+        while not backup.done():
+            sql(cluster, "shop", commit)
+        backup.result()
+        restore(cluster, cluster.path / "backup", "--replace", *naming("shop", "streams", "logs", "orders", "event-keys"), together=False)
+        await_relays(cluster)
+        paid = column(cluster, "shop", "SELECT number FROM paid ORDER BY number")
+        lost = difference("events", [number for number in events(cluster) if number > 0], paid)
+        claim(not lost, "each other event is there once", lost)
+        listed = column(cluster, "shop", "SELECT count(*) FROM coterie.undelivered(max => 10000)")
+        claim(listed == [len(paid) // 100], "and each refused one is listed once", listed, len(paid))
+
+
+def a_later_shredding_is_not_restored():
+    with Cluster(NODES) as cluster:
+        backup = cluster.path / "backup"
+        set_up(cluster)
         does(cluster, "backup", "create", backup)
         with archiving(cluster, backup) as archiver:
+            does(cluster, "events", "append", "orders", "order-1", "Paid", '{"number": 1}')
             wait_until_archived(cluster, backup, keyspaces=TOGETHER, evidence=archiver.output)
-            sql(cluster, "shop", """SET coterie.await_delivery = on;
-                SELECT coterie.append_event('orders', (ARRAY['open', 'closed'])[n % 2 + 1], 'Paid', jsonb_build_object('number', n))
-                FROM generate_series(1, 1000) n""")
-            wait_for("the refused events are listed", lambda: column(cluster, "shop", COUNT_UNDELIVERED) == [500])
+            archiver.process.send_signal(signal.SIGSTOP)
             moment = now()
+            does(cluster, "events", "shred", "orders", "order-1")
+            archiver.process.send_signal(signal.SIGCONT)
             wait_until_archived(cluster, backup, keyspaces=TOGETHER, evidence=archiver.output)
-        restore(cluster, backup, "--replace", "--at", moment, *naming(*TOGETHER))
-        await_relays(cluster)
-        claim([number for number in events(cluster) if number > 0] == list(range(2, 1001, 2)), "each other event is there once")
-        claim(column(cluster, "shop", COUNT_UNDELIVERED) == [500], "and each refused one is listed once")
+        restore(cluster, backup, "--replace", "--at", moment, *naming("orders", "event-keys"), together=False)
+        claim(events(cluster) == [-1, 1], "the stream has its key")
 
 
 def a_destination_without_an_archive_is_named():
@@ -501,4 +523,4 @@ def a_destination_without_an_archive_is_named():
 
 main(backups_under_load_keep_the_guarantee, faults_after_a_restore_change_nothing, an_archive_keeps_it_at_any_time,
      a_stopped_archiver_has_the_last_commit, scheduled_backups_keep_it, copies_deliver_nothing_again, a_refused_event_displaces_no_other,
-     a_destination_without_an_archive_is_named, seconds=1100 + 200 * (FAULT_ROUNDS - 1))
+     a_later_shredding_is_not_restored, a_destination_without_an_archive_is_named, seconds=1100 + 200 * (FAULT_ROUNDS - 1))
