@@ -7,6 +7,7 @@
 #include <algorithm>
 #include <charconv>
 #include <chrono>
+#include <cmath>
 #include <cstdio>
 #include <utility>
 
@@ -331,7 +332,7 @@ Result<BackupMoment> ParseMoment(const std::string& text) {
   const std::int64_t days = std::chrono::sys_days(date).time_since_epoch().count();
   const std::int64_t minutes = (days * 24 + hour) * 60 + minute;
   return BackupMoment{0, static_cast<std::uint64_t>(minutes * 60'000) +
-                             static_cast<std::uint64_t>(second * 1000 + 0.5)};
+                             static_cast<std::uint64_t>(std::llround(second * 1000))};
 }
 
 Result<bool> WritesUntil::Take(const BackupRecord& record) {

@@ -43,8 +43,7 @@ runtime::Task<Result<ShardId>> EventKeyspaces::Find(std::string keyspace, Instan
       co_return Fail(ErrorCode::kInvalidArgument,
                      fmt::format("Keyspace '{}' holds no events.", keyspace));
     }
-    const bool needed =
-        keyspace == keyspace::kEventKeyspace || keyspace == keyspace::kEventKeys;
+    const bool needed = keyspace == keyspace::kEventKeyspace || keyspace == keyspace::kEventKeys;
     if (!needed) co_return Fail(ErrorCode::kNoKeyspace, keyspace);
     keyspace::Promise promise{.name = keyspace, .partition = keyspace::Partition::kByAggregate};
     COT_CO_TRY(co_await MakeNeededKeyspace(&host_.world.executor(), &host_.control,

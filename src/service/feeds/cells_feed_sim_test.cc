@@ -129,7 +129,7 @@ class FollowedCells {
       case 0:
       case 1:
       case 2:
-        return write(counter, [=](Edit& edit) { (void)edit.Increment(counter, 1); });
+        return write(counter, [=](Edit& edit) { std::ignore = edit.Increment(counter, 1); });
       case 3:
         return write(string, [=](Edit& edit) { edit.SetString(string, value); });
       case 4:
