@@ -210,11 +210,11 @@ def values_expire(demo):
 
 def a_conditional_batch_can_refill_a_partition(demo):
     session = connect(demo)
-    session.execute("CREATE TABLE refilled (p int, c int, v int, PRIMARY KEY (p, c))")
-    session.execute("INSERT INTO refilled (p, c, v) VALUES (1, 1, 0) IF NOT EXISTS")
-    session.execute("BEGIN BATCH DELETE FROM refilled WHERE p = 1; INSERT INTO refilled (p, c, v) VALUES (1, 2, 0) IF NOT EXISTS APPLY BATCH")
-    claim(list(session.execute("SELECT c FROM refilled WHERE p = 1")) == [(2,)], "only the new row is left")
-    claim(list(session.execute("SELECT count(*) FROM refilled WHERE p = 1")) == [(1,)], "it is counted once")
+    session.execute("CREATE TABLE refill (p int, c int, v int, PRIMARY KEY (p, c))")
+    session.execute("INSERT INTO refill (p, c, v) VALUES (1, 1, 0) IF NOT EXISTS")
+    session.execute("BEGIN BATCH DELETE FROM refill WHERE p = 1; INSERT INTO refill (p, c, v) VALUES (1, 2, 0) IF NOT EXISTS APPLY BATCH")
+    claim(list(session.execute("SELECT c FROM refill WHERE p = 1")) == [(2,)], "only the new row is left")
+    claim(list(session.execute("SELECT count(*) FROM refill WHERE p = 1")) == [(1,)], "it is counted once")
     session.execute("BEGIN BATCH DELETE FROM kv WHERE k = 55; INSERT INTO kv (k) VALUES (55) IF NOT EXISTS APPLY BATCH")
     claim(list(session.execute("SELECT k FROM kv WHERE k = 55")) == [(55,)], "so it is without clustering columns")
 
