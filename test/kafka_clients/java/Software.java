@@ -47,6 +47,12 @@ public class Software {
     static volatile boolean stopped;
     static volatile boolean done;
 
+    /** With the default timeouts, a slow machine makes the client give up, or send a request again and find that its topic exists. */
+    static Admin admin(String addresses) {
+        return Admin.create(Map.of("bootstrap.servers", addresses, "request.timeout.ms", (int) PATIENCE_MS,
+                "default.api.timeout.ms", (int) PATIENCE_MS));
+    }
+
     static KafkaConsumer<byte[], Integer> consumer(String addresses, Map<String, Object> more) {
         Map<String, Object> settings = new HashMap<>(more);
         settings.put("bootstrap.servers", addresses);
@@ -87,7 +93,7 @@ public class Software {
     }
 
     static String run(String addresses, String topic) throws Exception {
-        try (Admin admin = Admin.create(Map.of("bootstrap.servers", addresses))) {
+        try (Admin admin = admin(addresses)) {
             admin.createTopics(List.of(new NewTopic(topic, PARTITIONS, (short) 3))).all().get();
         }
         List<Thread> consumers = new ArrayList<>(List.of(consume(addresses, topic, false)));
@@ -213,7 +219,7 @@ public class Software {
     static String runShared(String addresses, String topic) throws Exception {
         List<Thread> consumers = new ArrayList<>();
         int value = 0;
-        try (Admin admin = Admin.create(Map.of("bootstrap.servers", addresses));
+        try (Admin admin = admin(addresses);
                 var producer = new KafkaProducer<>(Map.<String, Object>of("bootstrap.servers", addresses, "linger.ms", 5),
                         new ByteArraySerializer(), new IntegerSerializer())) {
             admin.createTopics(List.of(new NewTopic(topic, PARTITIONS, (short) 3))).all().get();
