@@ -513,6 +513,11 @@ void TakeName(Command& command, KeyspaceOptions& options) {
   command.AddOption("name", options.name, "keyspace name")->Required()->Validate(NameComplaint);
 }
 
+void AddForceFlag(Command& c, KeyspaceOptions& o) {
+  c.AddFlag("--force", o.discards_effects,
+            "discard the records and events that it has yet to deliver");
+}
+
 void AddReplaceOptions(Command& c, KeyspaceOptions& o) {
   TakeName(c, o);
   c.AddOption("--with", o.with, "the keyspace that takes the name, such as a restored copy")
@@ -520,8 +525,7 @@ void AddReplaceOptions(Command& c, KeyspaceOptions& o) {
       ->Required()
       ->Validate(NameComplaint);
   c.AddFlag("--yes", o.yes, "do not ask for confirmation");
-  c.AddFlag("--force", o.discards_effects,
-            "discard the records and events that it has yet to deliver");
+  AddForceFlag(c, o);
 }
 
 void AddCreateOptions(Command& c, KeyspaceOptions& o) {
@@ -568,8 +572,7 @@ void AddKeyspace(Command& app, Run& run) {
                       c.AddFlag("--yes", o.yes, "do not ask for confirmation");
                       c.AddFlag("--keep-grants", o.keep_grants,
                                 "keep its grants for a later keyspace of the same name");
-                      c.AddFlag("--force", o.discards_effects,
-                                "discard the records and events that it has yet to deliver");
+                      AddForceFlag(c, o);
                     });
   AddKeyspaceAction(*command, run, "replace",
                     "Drop a keyspace and give its name to another, in one step.", ReplaceWithCopy,
