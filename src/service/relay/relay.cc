@@ -27,7 +27,7 @@ constexpr Duration kRelayStepTimeout = 10s;
 /// Under load, the commits of this time share a step and their batches.
 constexpr Duration kRelayStepInterval = 20ms;
 /// Each batch costs its destination a replicated write, however small it is. So the interval grows
-/// with the number of batches that concurrent commits have caused, unless somebody waits.
+/// with the number of batches in the last step, unless a client is waiting for a delivery.
 constexpr Duration kRelayIntervalOfBatch = 15ms;
 constexpr Duration kRelayStepIntervalMax = 100ms;
 /// How long finished batches wait for a step that is due anyway.
