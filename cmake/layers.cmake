@@ -7,7 +7,7 @@ set(COTERIE_LAYERS
     "protocols=speed=cql|door/(common|etcd|redis|postgres|kafka|cql)"
     "http=size=door"
     "sql_types=speed=sql/types"
-    "sql_schema=size=sql/(define|system|explain|print|views|follow|external|effects)"
+    "sql_schema=size=sql/(define|system|explain|print|views|follow|external|effects|replication)"
     "sql=speed=sql"
     "services=size=node/(control|settings)|mesh|service/(backup|commit|feeds|files|mesh|relay|saga|views)"
     "nodes=speed=node|service"

@@ -175,3 +175,5 @@ COT_FEATURE(kKeyLists, 12)  // one request reads or locks a sorted list of keys
 COT_FEATURE(kIngestedRuns, 12)  // large updates and deletions flush sorted blocks
 COT_FEATURE(kSqlEffects, 12)  // SQL transactions publish, consume and append, through a relay
 COT_FEATURE(kTopicViews, 12)  // views of a topic; definitions that call functions of schema coterie
+COT_FEATURE(kLogicalReplication, 12)  // publications, replication slots and logical messages
+COT_FEATURE(kSqlVectors, 12)  // the extension vector, with its types and indexes

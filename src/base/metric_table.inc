@@ -191,6 +191,7 @@ COT_METRIC(kSqlLockWaits, kGauge, "coterie_sql_lock_waits", "", "SQL sessions of
 COT_METRIC(kSqlLongTransactions, kGauge, "coterie_sql_long_transactions", "", "SQL transactions of this node that have been open for more than five minutes.")
 COT_METRIC(kSqlTransactions, kCounter, "coterie_sql_transactions_total", "outcome", "SQL transactions of this node that have ended: commit or rollback.")
 COT_METRIC(kSqlSignals, kCounter, "coterie_sql_signals_total", "signal", "Requests to stop work that reached SQL sessions of this node: cancel or terminate.")
+COT_METRIC(kSqlReplicatedChanges, kCounter, "coterie_sql_replicated_changes_total", "keyspace", "Row changes, truncations and messages that this node has sent to consumers of logical replication slots.")
 COT_METRIC(kMeshRequests, kCounter, "coterie_mesh_requests_total", "source,destination", "Requests between services, as reported to this node by the callers' proxies. A TCP connection counts as one request.")
 COT_METRIC(kMeshErrors, kCounter, "coterie_mesh_errors_total", "source,destination", "Requests between services that ended without a response, with a 5xx status, or with a gRPC error.")
 COT_METRIC(kMeshDenied, kCounter, "coterie_mesh_denied_total", "source,destination", "Requests and TCP connections that an access rule of the mesh refused, at the caller's Envoy or at the sidecar.")

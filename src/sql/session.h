@@ -22,6 +22,7 @@ class Rights;
 namespace coterie::sql {
 
 class Encoding;
+struct ReplicationReply;
 
 /// A column of a result as RowDescription tells it.
 struct Column {
@@ -172,6 +173,13 @@ class Session {
   virtual void OnManyNotices(std::function<runtime::Task<bool>()> /*send*/) {}
   /// The client's, as of now; null: UTF-8. All texts of this interface are in UTF-8.
   virtual const Encoding* ClientEncoding() const { return nullptr; }
+
+  // For replication connections (change_stream.h).
+
+  /// Errors: 42501, 0A000.
+  virtual SqlStatus CheckMayReplicate() const = 0;
+  /// Requires: IsReplicationCommand. EndImplicit follows it, after its stream if it has one.
+  virtual runtime::Task<SqlResult<ReplicationReply>> RunReplicationCommand(std::string text) = 0;
 
   // For the statistics views.
 

@@ -9,6 +9,7 @@
 #include "door/postgres/errors.h"
 #include "door/postgres/log_in.h"
 #include "door/postgres/recoding.h"
+#include "door/postgres/replication_sender.h"
 #include "door/postgres/start_up.h"
 #include "runtime/sim/scheduler.h"
 #include "security/scram.h"
@@ -92,7 +93,8 @@ Connection::Connection(DoorState& door, std::int32_t process,
       peer_(runtime::ToText(stream->peer())),
       encrypted_(stream->encrypted()),
       wire_(door.world, std::move(stream), door.limits),
-      statements_(door.limits) {
+      statements_(door.limits),
+      sender_ended_(door.world.executor()) {
   door_.connections.emplace(process_, this);
 }
 
@@ -101,7 +103,7 @@ Connection::~Connection() { door_.connections.erase(process_); }
 void Connection::Cancel(std::int32_t key) {
   if (key != key_ || session_ == nullptr) return;
   door_.world.metrics().counter(Metric::kSqlSignals, {"cancel"}).Add();
-  if (running_) session_->RequestCancel();
+  if (running_ || sender_ != nullptr) session_->RequestCancel();
 }
 
 // A statement gets one more period, since it may be the one that changes its user's password.
@@ -200,6 +202,7 @@ Task<void> Connection::CloseOnceTold() {
 void Connection::End(const sql::SqlError& why) {
   AppendError(wire_.out().bytes(), kFatal, why, {}, encoding());
   door_.records.Failed({}, why.state, waits_);
+  if (sender_ != nullptr) sender_->Stop();
   ended_ = true;
 }
 
@@ -207,6 +210,10 @@ Task<void> Connection::Run() {
   tasks_.Spawn(wire_.out().Write());
   const bool begun = co_await Begin();
   if (begun) co_await Serve();
+  if (sender_ != nullptr) {
+    ended_ = true;
+    co_await StopSending();
+  }
   statements_.CloseAll();
   user_connection_.reset();
   if (session_ != nullptr && !said_goodbye_) {
@@ -259,6 +266,7 @@ Task<sql::SqlStatus> Connection::LogInAndOpen() {
   if (!identity) co_return std::unexpected(std::move(identity.error()));
   identity_ = std::move(*identity);
   database_ = start->database;
+  replicates_ = start->replicates;
   if (!IsWelcome()) {
     sql::SqlError denied{
         .state = "42501",
@@ -298,6 +306,7 @@ Task<sql::SqlStatus> Connection::LogInAndOpen() {
     if (session) AppendNotice(wire_.out().bytes(), "NOTICE", notice);
   }
   if (!session) co_return std::unexpected(std::move(session.error()));
+  if (replicates_) COT_CO_TRY((*session)->CheckMayReplicate());
   session_ = std::move(*session);
   session_->OnTold([this] { OnTold(); });
   session_->OnManyNotices([this] { return SendNotices(); });
@@ -363,6 +372,10 @@ Task<void> Connection::Serve() {
     }
     said_goodbye_ = message->type == 'X';
     if (said_goodbye_) co_return;
+    if (sender_ != nullptr) {
+      co_await ObeyWhileSending(*message);
+      continue;
+    }
     if (passes_over_ && message->type != 'S') continue;
     if (!IsWelcome()) co_return End(Unwelcome());
     Task<void> obeying = Obey(*message);

@@ -17,12 +17,14 @@
 #include "node/access/access_control.h"
 #include "runtime/scope.h"
 #include "runtime/span.h"
+#include "runtime/sync.h"
 #include "runtime/waits.h"
 #include "sql/session.h"
 
 namespace coterie::door::postgres {
 
 class CopyReader;
+class ReplicationSender;
 struct DoorState;
 
 /// One client: its messages are obeyed one after another, by its session.
@@ -100,6 +102,14 @@ class Connection final : public net::StreamServer::Connection {
   /// Commits what runs outside of BEGIN, or undoes it; then the client may go on.
   runtime::Task<void> EndImplicit();
 
+  // replication.cc
+
+  runtime::Task<void> Replicate(std::string command);
+  runtime::Task<void> SendChanges();
+  /// Returns once sender_ is null.
+  runtime::Task<void> StopSending();
+  runtime::Task<void> ObeyWhileSending(Message message);
+
   // extended_query.cc: a message each.
 
   runtime::Task<void> Parse(std::string_view body);
@@ -139,10 +149,13 @@ class Connection final : public net::StreamServer::Connection {
   Wire wire_;
   std::optional<node::Identity> identity_;  // nullopt: users were not asked for
   node::UserConnection user_connection_;
-  std::string database_;                   // a keyspace's name
-  std::unique_ptr<sql::Session> session_;  // null: it has not begun
-  Statements statements_;                  // before the session ends
-  std::optional<ClientStyle> style_;       // once there is a session
+  std::string database_;                       // a keyspace's name
+  std::unique_ptr<sql::Session> session_;      // null: it has not begun
+  Statements statements_;                      // before the session ends
+  std::optional<ClientStyle> style_;           // once there is a session
+  std::unique_ptr<ReplicationSender> sender_;  // null: it does not stream changes
+  runtime::Notification sender_ended_;
+  bool replicates_ = false;  // it takes the commands of the replication protocol
   /// Of a simple query's last statement: it is told once that is committed.
   std::optional<std::string> held_tag_;
   std::vector<std::pair<std::string, std::string>> changed_settings_;

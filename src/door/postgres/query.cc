@@ -6,6 +6,7 @@
 #include "door/postgres/connection.h"
 #include "door/postgres/door_state.h"
 #include "door/postgres/errors.h"
+#include "sql/change_stream.h"
 
 namespace coterie::door::postgres {
 
@@ -32,6 +33,7 @@ Task<void> Connection::Query(std::string_view body) {
     Failed(good.error());
     co_return co_await EndImplicit();
   }
+  if (replicates_ && sql::IsReplicationCommand(text)) co_return co_await Replicate(text);
   StartSpan(text);
   auto statements = co_await session_->Split(text);
   if (!statements) {

@@ -79,8 +79,10 @@ sql::SqlResult<StartUp> ReadStartUp(std::string_view packet) {
       if (auto read = ReadOptions(value, settings); !read) return std::unexpected(read.error());
       start.settings.insert(start.settings.begin(), settings.begin(), settings.end());
     } else if (name == "replication") {
-      if (IsReplication(value)) {
-        return sql::Refuse("0A000", "replication connections are not served");
+      start.replicates = value == "database";
+      if (!start.replicates && IsReplication(value)) {
+        return sql::Refuse("0A000",
+                           "physical replication is not supported; use replication=database");
       }
     } else if (name.starts_with("_pq_.")) {
       start.unknown.emplace_back(name);

@@ -19,6 +19,7 @@ struct StartUp {
   std::vector<std::pair<std::string, std::string>> settings;
   /// Parts of the protocol that only newer versions know.
   std::vector<std::string> unknown;
+  bool replicates = false;  ///< replication=database
 };
 
 /// Reads a start-up packet behind its length. Errors, all of which end the connection: 0A000,

@@ -4,6 +4,7 @@
 
 #include <algorithm>
 #include <map>
+#include <set>
 #include <tuple>
 #include <utility>
 
@@ -24,10 +25,60 @@ constexpr int kHoldReleaseAttempts = 3;
 constexpr std::size_t kHistoryHoldsMax = kSettingsMax / 2;
 constexpr Duration kDroppedHoldShownFor = std::chrono::hours(1);
 
-/// Whether its owner relies on it for longer than one command.
+bool IsSlotHold(const HistoryHold& hold) { return hold.name.starts_with(kSlotHoldPrefix); }
+
+/// Whether an archiver relies on it for longer than one command.
 bool IsLastingHold(const HistoryHold& hold) {
-  return !hold.name.starts_with(kCutHoldPrefix) && !hold.name.starts_with(kGraceHoldPrefix);
+  return !hold.name.starts_with(kCutHoldPrefix) && !hold.name.starts_with(kGraceHoldPrefix) &&
+         !IsSlotHold(hold);
 }
+
+/// Shows a condition for each replication slot that is far behind, or has just lost its hold.
+class AbandonedSlots {
+ public:
+  explicit AbandonedSlots(runtime::World& world) : world_(world) {}
+  bool empty() const { return shown_until_.empty(); }
+
+  void AddDropped(const HistoryHold& hold, std::string_view reason) {
+    if (!IsSlotHold(hold)) return;
+    shown_until_[SubjectOf(hold)] = world_.Now() + kDroppedHoldShownFor;
+    world_.Raise(ConditionKind::kSlotAbandoned, SubjectOf(hold),
+                 fmt::format("Its history hold was dropped, because {}. The slot is lost unless "
+                             "its consumer catches up at once.",
+                             reason));
+  }
+
+  void Update(const Policy& policy, std::uint64_t now_ms) {
+    constexpr std::uint64_t kBehindMaxMs = 3'600'000;
+    std::set<std::string> behind;
+    for (const HistoryHold& hold : HistoryHoldsOf(policy)) {
+      if (!IsSlotHold(hold)) continue;
+      if (const auto shown = shown_until_.find(SubjectOf(hold)); shown != shown_until_.end())
+        shown->second = Instant();
+      if (now_ms < hold.from + std::min(kBehindMaxMs, (hold.expires_ms - hold.from) / 2)) continue;
+      behind.insert(SubjectOf(hold));
+      shown_until_.try_emplace(SubjectOf(hold));
+      world_.Raise(ConditionKind::kSlotAbandoned, SubjectOf(hold),
+                   fmt::format("It is {} s behind, and loses its history in {} s.",
+                               (now_ms - hold.from) / 1000,
+                               (std::max(hold.expires_ms, now_ms) - now_ms) / 1000));
+    }
+    std::erase_if(shown_until_, [&](const auto& one) {
+      if (behind.contains(one.first) || world_.Now() < one.second) return false;
+      world_.Clear(ConditionKind::kSlotAbandoned, one.first);
+      return true;
+    });
+  }
+
+ private:
+  static std::string SubjectOf(const HistoryHold& hold) {
+    return fmt::format("slot {} of database {}", hold.name.substr(kSlotHoldPrefix.size()),
+                       hold.keyspace);
+  }
+
+  runtime::World& world_;
+  std::map<std::string, Instant> shown_until_;
+};
 
 /// Shows a condition for each keyspace that has lost its last such hold.
 class DroppedHolds {
@@ -115,11 +166,13 @@ runtime::Task<void> HistoryHolds::ExpiryLoop() {
   const auto must_end = [this](const HistoryHold& hold) {
     return hold.expires_ms <= NowMs() || MeetsFullDisk(hold);
   };
+  AbandonedSlots slots(world_);
   for (DroppedHolds dropped(world_);;) {
-    while (dropped.empty() && HistoryHoldsOf(*operators_.policy()).empty())
+    while (dropped.empty() && slots.empty() && HistoryHoldsOf(*operators_.policy()).empty())
       co_await operators_.changed().Wait();
     co_await runtime::Sleep(world_.executor(), kHoldExpiryInterval);
     dropped.ClearOutdated(*control_.map(), *operators_.policy());
+    slots.Update(*operators_.policy(), NowMs());
     if (std::ranges::none_of(HistoryHoldsOf(*operators_.policy()), must_end)) continue;
     // A node that was cut off may have missed a renewal.
     const Instant deadline = world_.Now() + kHoldChangeTimeout;
@@ -130,8 +183,10 @@ runtime::Task<void> HistoryHolds::ExpiryLoop() {
       if (!must_end(hold)) continue;
       const Status released = co_await Release(hold, deadline);
       if (!released) break;
-      dropped.Add(hold, hold.expires_ms <= NowMs() ? "it expired" : "the disk is full",
-                  *operators_.policy());
+      const std::string_view reason =
+          hold.expires_ms <= NowMs() ? "it expired" : "the disk is full";
+      dropped.Add(hold, reason, *operators_.policy());
+      slots.AddDropped(hold, reason);
     }
   }
 }

@@ -129,9 +129,7 @@ std::span<const SessionFunction> ServerFunctions() {
     add("current_query", 11, kText, QueryOfClient);
     add("pg_postmaster_start_time", 11, kTimestamptz, StartOfNode);
     add("pg_last_xact_replay_timestamp", 11, kTimestamptz, NoLogPosition);
-    for (const std::string_view name :
-         {"pg_current_wal_lsn", "pg_current_wal_insert_lsn", "pg_current_wal_flush_lsn",
-          "pg_last_wal_receive_lsn", "pg_last_wal_replay_lsn"}) {
+    for (const std::string_view name : {"pg_last_wal_receive_lsn", "pg_last_wal_replay_lsn"}) {
       add(name, 11, kPgLsn, NoLogPosition);
     }
     return all;

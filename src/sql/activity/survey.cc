@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "runtime/network.h"
+#include "sql/catalog/secured.h"
 #include "sql/state/activity/monitor.h"
 #include "sql/types/type.h"
 
@@ -14,7 +15,7 @@ namespace coterie::sql {
 using runtime::Task;
 
 namespace {
-constexpr RoleId kMonitorRole = 3373, kReadAllStatisticsRole = 3375, kSignalBackendRole = 4200;
+constexpr RoleId kMonitorRole = 3373, kSignalBackendRole = 4200;
 constexpr Duration kSessionsSharedFor = 100ms;
 }  // namespace
 

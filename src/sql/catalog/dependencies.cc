@@ -130,6 +130,12 @@ std::vector<Dependency> DependenciesOf(const catalog::Object& object) {
   for (const auto* const columns : {&statistics.columns(), &statistics.used()}) {
     for (const std::uint32_t column : *columns) out.AddAutomatic(statistics.table(), column);
   }
+  const catalog::PublicationMember& member = object.publication_member();
+  out.AddAutomatic(member.table());
+  out.Add(member.bindings());
+  for (const auto* const columns : {&member.columns(), &member.used()}) {
+    for (const std::uint32_t column : *columns) out.Add(member.table(), column);
+  }
   const catalog::RangeType& range = object.range();
   if (object.part_of() == 0)
     out.Add(range.subtype()).Add(range.collation()).Add(range.difference_function());

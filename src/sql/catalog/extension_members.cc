@@ -111,13 +111,17 @@ class MemberBuilder {
   }
 
   void AddAggregate(const ExtensionAggregate& from) {
-    const Oid type = FindFunction(from.transition)->result;
+    const Function& transition = *FindFunction(from.transition);
+    const Oid type = transition.arguments[1];
     catalog::Function& entry = NewFunction(from.oid, from.name, {&type, 1}, type);
     entry.set_kind(std::string(1, static_cast<char>(RoutineKind::kAggregate)));
     entry.set_parallel("s");
     entry.mutable_aggregate()->set_transition_function(from.transition);
-    entry.mutable_aggregate()->set_combine_function(from.transition);
-    entry.mutable_aggregate()->set_state_type(type);
+    if (transition.result == type) entry.mutable_aggregate()->set_combine_function(from.transition);
+    entry.mutable_aggregate()->set_state_type(transition.result);
+    entry.mutable_aggregate()->set_final_function(from.final_function);
+    entry.mutable_aggregate()->set_has_initial(!from.initial.empty());
+    entry.mutable_aggregate()->set_initial(std::string(from.initial));
   }
 
   // The binder finds these casts by their types, so they must not have the name of users' casts.

@@ -44,6 +44,8 @@ std::unexpected<SqlError> NotOurs() {
 }  // namespace
 
 std::string VersionKey() { return {kLayout, 'v'}; }
+std::string SlotKey(std::string_view name) { return std::string{kLayout, 'r'}.append(name); }
+std::string MessageKey(std::string_view unique) { return std::string{kLayout, 'l'}.append(unique); }
 std::string TurnKey() { return {kLayout, 'w'}; }
 std::string StoragesKey() { return {kLayout, 'n'}; }
 std::string AdvisoryKey(std::string_view lock) { return std::string{kLayout, 'a'}.append(lock); }

@@ -49,6 +49,10 @@ std::string EncodeGarbage(Garbage garbage);
 SqlResult<Garbage> DecodeGarbage(std::string_view bytes);
 /// What the key of a transaction begins with that PREPARE TRANSACTION has named so.
 std::string PreparedKey(std::string_view gid);
+/// Of a replication slot: catalog::ReplicationSlot. From version 12 on.
+std::string SlotKey(std::string_view name);
+/// Of a catalog::LogicalMessage, which only feeds read. From version 12 on.
+std::string MessageKey(std::string_view unique);
 /// What the keys of a table's rows, or of an index's entries, begin with.
 std::string StorageKey(std::uint32_t storage);
 /// What the keys of the chunks of a table's large rows begin with (large_row.h). They follow the

@@ -136,8 +136,11 @@ std::string CatalogNames::TypeName(Oid type, std::int32_t modifier) const {
   if (modifier < 0 && type == ArrayTypeOf(type_oid::kBit)) return "\"bit\"[]";
   if (!IsOfCatalog(type) && !IsExtensionMember(type))
     return FormatBuiltInType(type, modifier, this);
-  const std::string name = NameOf(type_oid::kRegtype, type);
-  return name.empty() ? "???" : name;
+  std::string name = NameOf(type_oid::kRegtype, type);
+  if (name.empty()) return "???";
+  if (modifier >= 0 && IsExtensionMember(type))
+    name.insert(name.size() - (name.ends_with("[]") ? 2 : 0), fmt::format("({})", modifier));
+  return name;
 }
 
 std::string CatalogNames::WithNames(std::string text) const {

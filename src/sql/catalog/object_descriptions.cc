@@ -46,6 +46,15 @@ std::string DescribeObject(Oid object, const Catalog& catalog, const CatalogName
     return "index " + names.NameOf(type_oid::kRegclass, object);
   if (const FunctionPtr function = catalog.FindFunction(object))
     return DescribeRoutine(*function, names);
+  if (const ObjectPtr member = catalog.FindObject(object);
+      member != nullptr && member->has_publication_member()) {
+    const Oid published = member->publication_member().table();
+    return fmt::format("publication of {} in {}",
+                       published != 0
+                           ? DescribeObject(published, catalog, names)
+                           : fmt::format("schema {}", catalog.SchemaName(member->schema())),
+                       DescribeObject(member->part_of(), catalog, names));
+  }
   if (const ObjectPtr other = catalog.FindObject(object))
     return fmt::format("{} {}", WordOfObjectKind(KindOf(*other)), ShownObjectName(names, *other));
   if (const catalog::Extension* const extension = catalog.extensions().Get(object))

@@ -19,6 +19,9 @@ constexpr ObjectKindFacts kObjectKinds[] = {
     {"text search template", 3764},
     {"operator class", 2616},
     {"statistics object", 3381},
+    {"publication", 6104},
+    {"publication relation", 6106},
+    {"publication namespace", 6237},
 };
 
 }  // namespace
@@ -33,6 +36,11 @@ ObjectKind KindOf(const catalog::Object& object) {
       return ObjectKind::kConfiguration;
     case catalog::Object::kStatistics:
       return ObjectKind::kStatistics;
+    case catalog::Object::kPublication:
+      return ObjectKind::kPublication;
+    case catalog::Object::kPublicationMember:
+      return object.publication_member().table() != 0 ? ObjectKind::kPublishedTable
+                                                      : ObjectKind::kPublishedSchema;
     case catalog::Object::kBuiltInKind:
       return static_cast<ObjectKind>(object.built_in_kind());
     default:

@@ -21,6 +21,9 @@ enum class ObjectKind : std::uint8_t {
   kTemplate,
   kOperatorClass,
   kStatistics,
+  kPublication,
+  kPublishedTable,
+  kPublishedSchema,
 };
 
 using ObjectPtr = std::shared_ptr<const catalog::Object>;

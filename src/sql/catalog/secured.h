@@ -17,7 +17,7 @@ namespace coterie::sql {
 
 // PostgreSQL's predefined roles [PG15 §22.5]. The others exist and allow nothing more.
 inline constexpr RoleId kDatabaseOwnerRole = 6171, kReadAllRole = 6181, kWriteAllRole = 6182,
-                        kCheckpointRole = 4544;
+                        kCheckpointRole = 4544, kReadAllStatisticsRole = 3375;
 inline constexpr std::array<std::pair<RoleId, std::string_view>, 12> kPredefinedRoles = {{
     {kDatabaseOwnerRole, "pg_database_owner"},
     {kReadAllRole, "pg_read_all_data"},

@@ -275,6 +275,9 @@ SqlStatus Definer::RefuseUsedColumn(const Relation& table, int column) const {
       if (one.object != table.oid() || one.column != number) continue;
       if (one.kind == PartKind::kForeignKey) continue;
       if (const ObjectPtr object = catalog_->FindObject(entry)) {
+        if (std::ranges::count(object->publication_member().used(), number) > 0)
+          return Refuse("0A000",
+                        "cannot alter type of a column used by a publication WHERE clause");
         if (std::ranges::count(object->statistics().used(), number) == 0) continue;
         return Refuse(
             "0A000",

@@ -185,7 +185,9 @@ Task<SqlStatus> Definer::DropSchema(std::string name, bool cascade) {
   if (schema == 0) co_return SqlStatus();
   if (schema == kPublic) COT_CO_TRY(CheckUpgraded("DROP SCHEMA public"));
   for (const Oid oid : catalog_->MembersOf(schema)) {
-    if (!cascade) co_return Depended("schema " + name, DescribeObject(oid, *catalog_, names()));
+    const ObjectPtr object = catalog_->FindObject(oid);
+    if (!cascade && (object == nullptr || !object->has_publication_member()))
+      co_return Depended("schema " + name, DescribeObject(oid, *catalog_, names()));
     COT_CO_TRY(DropMember(oid, true));
   }
   COT_CO_TRY(Forget(schema));

@@ -129,6 +129,8 @@ SqlResult<const ExtensionDefinition*> FindInstallable(const Definer& definer,
     COT_TRY(definer.CheckUpgraded(Feature::kSqlExtensions, fmt::format("extension \"{}\"", name)));
   if (name == "amcheck")
     COT_TRY(definer.CheckUpgraded(Feature::kSqlAmcheck, "extension \"amcheck\""));
+  if (name == "vector")
+    COT_TRY(definer.CheckUpgraded(Feature::kSqlVectors, "extension \"vector\""));
   if (definition->trusted || CurrentActor(definer.session())->owns_all()) return definition;
   return Refuse("42501", fmt::format("permission denied to create extension \"{}\"", name));
 }

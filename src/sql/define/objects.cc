@@ -1,4 +1,5 @@
-// DROP, RENAME, SET SCHEMA and COMMENT of collations, statistics and text search objects.
+// DROP, RENAME, SET SCHEMA and COMMENT of collations, publications, statistics and text search
+// objects.
 #include "sql/define/objects.h"
 
 #include <fmt/format.h>
@@ -9,6 +10,7 @@
 #include <vector>
 
 #include "sql/catalog/object_names.h"
+#include "sql/catalog/publications.h"
 #include "sql/catalog/search_objects.h"
 #include "sql/define/clauses.h"
 #include "sql/define/definer.h"
@@ -22,6 +24,7 @@ namespace {
 
 constexpr std::pair<PgQuery__ObjectType, ObjectKind> kObjectTypes[] = {
     {PG_QUERY__OBJECT_TYPE__OBJECT_COLLATION, ObjectKind::kCollation},
+    {PG_QUERY__OBJECT_TYPE__OBJECT_PUBLICATION, ObjectKind::kPublication},
     {PG_QUERY__OBJECT_TYPE__OBJECT_STATISTIC_EXT, ObjectKind::kStatistics},
     {PG_QUERY__OBJECT_TYPE__OBJECT_TSCONFIGURATION, ObjectKind::kConfiguration},
     {PG_QUERY__OBJECT_TYPE__OBJECT_TSDICTIONARY, ObjectKind::kDictionary},
@@ -41,6 +44,8 @@ SqlStatus StoreMovedObject(Definer& definer, catalog::Object object) {
   const ObjectKind kind = KindOf(object);
   if (catalog.FindObject(kind, object.schema(), object.name()) == nullptr)
     return definer.Store(std::move(object));
+  if (kind == ObjectKind::kPublication)
+    return Refuse("42710", fmt::format("publication \"{}\" already exists", object.name()));
   return Refuse("42710",
                 fmt::format("{} \"{}\" already exists in schema \"{}\"", WordOfObjectKind(kind),
                             object.name(), catalog.SchemaName(object.schema())));
@@ -124,7 +129,10 @@ std::optional<ObjectKind> ObjectKindOf(PgQuery__ObjectType type) {
 }
 
 SqlResult<ObjectPtr> FindObjectToChange(const Definer& definer, ObjectKind kind, const Node& name) {
-  return FindObjectToChange(definer, kind, COT_NODES(name.list, items));
+  if (kind != ObjectKind::kPublication)
+    return FindObjectToChange(definer, kind, COT_NODES(name.list, items));
+  if (ObjectPtr found = FindPublication(definer.current(), WordOf(&name))) return found;
+  return Refuse("42704", fmt::format("publication \"{}\" does not exist", WordOf(&name)));
 }
 
 SqlResult<ObjectPtr> FindObjectToChange(const Definer& definer, ObjectKind kind, Nodes name) {

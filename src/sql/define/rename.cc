@@ -8,6 +8,7 @@
 #include "sql/define/clauses.h"
 #include "sql/define/definer.h"
 #include "sql/define/extended_statistics.h"
+#include "sql/define/publications.h"
 #include "sql/define/rename.h"
 #include "sql/define/statements.h"
 #include "sql/parse/columns.h"
@@ -179,6 +180,7 @@ SqlStatus Definer::Rename(const PgQuery__RenameStmt& s) {
               : RenameRelation(s.newname, &table));
   COT_TRY(Save(std::move(table)));
   if (column) COT_TRY(RenameColumnInStatistics(*this, (*found)->oid(), s.subname, s.newname));
+  if (column) COT_TRY(RenameColumnInRowFilters(*this, (*found)->oid(), s.subname, s.newname));
   Show();
   const std::optional<Dependent> broken = FindUnboundDependent();
   if (!broken) return {};

@@ -59,10 +59,10 @@ std::unexpected<SqlError> RefuseObjectType(std::string_view command, PgQuery__Ob
 }
 
 const DefinitionStatement* FindDefinitionStatement(const Node& statement) {
-  for (const auto list :
-       {CollationStatements, IndexStatements, RangeStatements, SearchStatements,
-        StatisticsStatements, ExtensionStatements, ObjectStatements, PrivilegeStatements,
-        RoutineStatements, TableStatements, TriggerStatements, TypeStatements}) {
+  for (const auto list : {CollationStatements, IndexStatements, PublicationStatements,
+                          RangeStatements, SearchStatements, StatisticsStatements,
+                          ExtensionStatements, ObjectStatements, PrivilegeStatements,
+                          RoutineStatements, TableStatements, TriggerStatements, TypeStatements}) {
     for (const DefinitionStatement& one : list()) {
       if (one.node != statement.node_case) continue;
       if (one.object == PG_QUERY__OBJECT_TYPE__OBJECT_TYPE_UNDEFINED ||

@@ -26,6 +26,7 @@ struct DefinitionStatement {
 // Definer::Run takes the first match in these lists, and otherwise its own statements.
 std::span<const DefinitionStatement> CollationStatements();
 std::span<const DefinitionStatement> IndexStatements();
+std::span<const DefinitionStatement> PublicationStatements();
 std::span<const DefinitionStatement> RangeStatements();
 std::span<const DefinitionStatement> SearchStatements();
 std::span<const DefinitionStatement> StatisticsStatements();

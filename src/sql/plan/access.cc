@@ -6,6 +6,7 @@
 #include "sql/logical/expressions.h"
 #include "sql/mutants.h"
 #include "sql/plan/costs.h"
+#include "sql/plan/nearest.h"
 #include "sql/plan/scan_costs.h"
 #include "sql/plan/scan_steps.h"
 #include "sql/plan/tid_scan.h"
@@ -222,6 +223,11 @@ std::optional<Path> ChooseAccess(const ScanRequest& request, Estimator& estimato
   }
   const std::vector<indexing::IndexShape> shapes =
       indexing::ShapesOfTable(scan, estimator.session().schema_locks);
+  if (!request.goal.order.empty() && request.goal.order[0].approximate) {
+    const double rows =
+        estimator.RowsOf(*scan.table) * estimator.Selectivity(conditions.conjuncts, own);
+    if (auto nearest = indexing::NearestPath(context, shapes, conditions, rows)) return nearest;
+  }
   std::optional<indexing::ScanChoice> best = indexing::CheapestScan(context, shapes, conditions);
   if (!best) return std::nullopt;
   auto by_tid = options.indexscan ? indexing::DraftTidScan(context, conditions) : nullptr;

@@ -154,6 +154,7 @@ struct Sort final : PlanStep<StepKind::kSort> {
   ExprPtr offset{};
   /// `inner` is already sorted by so many of the keys, so with a limit not all of it is read.
   std::size_t presorted = 0;
+  bool approximate = false;  ///< they are only nearly in that order
   COT_PLAN_STEP;
 };
 

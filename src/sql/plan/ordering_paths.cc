@@ -5,6 +5,7 @@
 
 #include "sql/logical/expressions.h"
 #include "sql/plan/costs.h"
+#include "sql/plan/nearest.h"
 #include "sql/plan/search.h"
 
 namespace coterie::sql {
@@ -50,6 +51,14 @@ bool AreAdjacent(const std::vector<SortKey>& keys, std::span<const OrderKey> ord
     leading.Add(ColumnOf(*key.value));
   }
   return leading.ContainsAll(all);
+}
+
+/// Whether it sorts for the rows that are nearest to a vector.
+bool IsNearestSort(const logical::Node& sort, const Goal& goal) {
+  if (goal.limit == nullptr || sort.keys.empty()) return false;
+  const SortKey& key = sort.keys.front();
+  return key.type == type_oid::kFloat8 && !key.descending && !key.nulls_first &&
+         IsDistanceColumn(*sort.input(), key.column);
 }
 
 std::shared_ptr<Group> BuildGroup(const logical::Node& node, const Path& input,
@@ -101,6 +110,7 @@ Path Search::Keyed(Path input, const std::vector<SortKey>& keys, const BuildKeye
 
 Path Search::WithSort(Path input, const NodePtr& node, const Goal& goal) {
   const std::size_t presorted = input.sorted;
+  const bool approximate = presorted > 0 && IsNearestSort(*node, goal);
   const double rows = input.rows;
   const double read = presorted > 0 ? std::min(rows, 2 * goal.wanted) : rows;
   const double kept = goal.limit != nullptr ? std::min(read, goal.wanted) : read;
@@ -117,6 +127,8 @@ Path Search::WithSort(Path input, const NodePtr& node, const Goal& goal) {
                      sort->limit = layout.Lower(count);
                      sort->offset = layout.Lower(offset);
                      sort->presorted = presorted;
+                     sort->approximate = approximate;
+                     PushNearestRows(*sort);
                      return sort;
                    });
   out.rows = rows;
@@ -143,10 +155,13 @@ Path Search::SortPath(const NodePtr& node, const Goal& goal) {
     for (OrderKey& key : order) key.value = ColumnExpr(key.value->place.slot, key.value->type);
     below.order = order;
     below.limit = own.limit;
+    const bool nearest = below.order[0].approximate = IsNearestSort(*node, own);
+    if (nearest) below.order.resize(1);
     Path ordered = PathOf(node->input(), below);
     const bool usable = ordered.sorted == order.size() ||
                         (ordered.sorted > 0 && (own.limit != nullptr || goal.wanted < best.rows));
-    if (usable && ordered.sorted < order.size()) ordered = WithSort(std::move(ordered), node, own);
+    if (usable && (nearest || ordered.sorted < order.size()))
+      ordered = WithSort(std::move(ordered), node, own);
     if (usable && ordered.cost <= best.cost) best = std::move(ordered);
   }
   best.sorted = served;
@@ -197,7 +212,8 @@ Path Search::DistinctPath(const NodePtr& node, const Goal& goal) {
   const double total = input.cost + std::min(input.rows, below.wanted) * cost::kHashProbe +
                        std::min(groups, goal.wanted) * cost::kHashBuild;
   const std::size_t sorted = input.sorted;
-  const bool adjacent = AreAdjacent(node->keys, std::span(goal.order).first(sorted));
+  const bool adjacent = (sorted == 0 || !goal.order[0].approximate) &&
+                        AreAdjacent(node->keys, std::span(goal.order).first(sorted));
   Path out =
       Keyed(std::move(input), node->keys, [=](PlanPtr inner, std::vector<SortKey> own, Layout&) {
         auto distinct = MakeStep<Distinct>(groups, total);

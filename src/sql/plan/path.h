@@ -14,6 +14,8 @@ struct OrderKey {
   ExprPtr value;
   bool descending = false;
   bool nulls_first = false;
+  /// A sort with a limit takes the rows, and orders them again. So a vector index may give them.
+  bool approximate = false;
 };
 
 /// What is wanted of a part of a logical plan.

@@ -134,7 +134,7 @@ Path Search::ComputePath(const NodePtr& node, const Goal& goal) {
   for (const OrderKey& key : goal.order) {
     ExprPtr value = Substitute(key.value, node->columns, node->values);
     if (value == nullptr) break;
-    below.order.push_back({std::move(value), key.descending, key.nulls_first});
+    below.order.push_back({std::move(value), key.descending, key.nulls_first, key.approximate});
   }
   if (below.order.empty() != goal.order.empty()) return {};
   if (below.order.size() < goal.order.size()) below.limit = nullptr;

@@ -58,6 +58,7 @@ void AddScanPlaces(const ScanColumns& columns, const Drafts& drafts, Layout& lay
     tested.Add(ColumnsOf(draft->entry_condition));
     tested.Add(ColumnsOf(draft->condition));
     tested.Add(ColumnsOf(draft->recheck));
+    if (draft->nearest) tested.Add(ColumnsOf(*draft->nearest->distance));
     if (!draft->inverted) continue;
     tested.Add(ColumnsOf(draft->inverted->shown));
     tested.Add(ColumnsOf(draft->inverted->whole_condition));
@@ -98,6 +99,7 @@ void FinishInvertedSearch(Layout& layout, TableScan* scan) {
 
 void FinishScan(const ScanColumns& columns, Layout& layout, TableScan* scan) {
   if (scan->inverted) FinishInvertedSearch(layout, scan);
+  if (scan->nearest) scan->nearest->distance = layout.Lower(scan->nearest->distance);
   if (scan->covered) {
     ColumnSet wanted = ColumnsOf(scan->condition);
     wanted.Add(columns.needed);

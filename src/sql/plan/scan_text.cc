@@ -61,6 +61,7 @@ std::vector<std::string> TableScan::Details() const {
   if (!bounds.empty())
     out.push_back((by_tid ? "TID Cond: " : "Index Cond: ") + TextOfBounds(*this));
   if (inverted) out.push_back("Index Cond: " + DisplayText(*inverted->shown[0]));
+  if (nearest) out.push_back("Order By: " + DisplayText(*nearest->distance));
   if (!entry_condition.empty()) out.push_back("Index Filter: " + DisplayText(*entry_condition[0]));
   if (!condition.empty()) out.push_back("Filter: " + DisplayText(*condition[0]));
   return out;

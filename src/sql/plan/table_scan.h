@@ -9,6 +9,7 @@
 #include "sql/expr/indexed_call.h"
 #include "sql/logical/write_command.h"
 #include "sql/plan/nodes.h"
+#include "sql/types/vectors/vector_math.h"
 
 /// The steps that read a table.
 namespace coterie::sql {
@@ -76,6 +77,22 @@ struct InvertedSearch {
   bool needs_only_keys = false;  ///< apart from the recheck, only `row_key_values` are looked at
 };
 
+/// How a scan uses a vector index (run/scan/vector_scan.h). Rows come nearly in the order of their
+/// distance, so a Sort above must put the first ones in order.
+struct NearestSearch {
+  ExprPtr distance{};
+  std::size_t query_at = 0;  ///< its operand that is the same for all rows
+};
+
+/// The steps above a scan need only the rows whose column is nearest to a vector.
+struct NearestRowsHint {
+  std::size_t column = 0;
+  VectorMetric metric{};
+  ExprPtr query{};
+  ExprPtr count{};
+  ExprPtr offset{};  ///< may be null
+};
+
 struct TableScan final : PlanStep<StepKind::kTableScan> {
   /// A value that an index entry holds.
   struct EntryValue {
@@ -96,7 +113,9 @@ struct TableScan final : PlanStep<StepKind::kTableScan> {
   int key_place = -1;      ///< for the row's own key, if that is wanted
   int version_place = -1;  ///< the same for its xmin
   Bounds bounds{};
-  std::optional<InvertedSearch> inverted{};  ///< instead of the boxes of `bounds`
+  std::optional<InvertedSearch> inverted{};               ///< instead of the boxes of `bounds`
+  std::optional<NearestSearch> nearest{};                 ///< the same
+  mutable std::optional<NearestRowsHint> nearest_rows{};  ///< set when the Sort above is built
   bool unique = false;  ///< the bounds name whole keys, each of one row at most
   /// Each box is one test, whose value is a ctid or an array of them. In an array of records,
   /// KeyTest::part is the ctid's field. There is no `index`. Unless it is `unique`, the only box

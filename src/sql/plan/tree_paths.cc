@@ -238,7 +238,8 @@ class TreeScanPlanner {
         goal.needed.Add(scan.first + columns.Down(i));
     }
     for (const OrderKey& key : order_)
-      goal.order.push_back({OverMember(key.value, scan), key.descending, key.nulls_first});
+      goal.order.push_back(
+          {OverMember(key.value, scan), key.descending, key.nulls_first, key.approximate});
     logical::Exprs conditions;
     for (const ExprPtr& one : conditions_) conditions.push_back(OverMember(one, scan));
     logical::Exprs tested_above;

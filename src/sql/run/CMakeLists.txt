@@ -9,7 +9,7 @@ coterie_library(coterie_sql_run
           constraints/type_checks.cc join/hash_join.cc join/hash_probe.cc join/join_key.cc join/join_table.cc join/lookup_join.cc
           join/loop_join.cc join/memoize.cc join/runtime_filter.cc scan/append.cc scan/found_row.cc scan/inverted_scan.cc scan/point_read.cc
           scan/posting_merge.cc scan/posting_reader.cc scan/pushed_expression.cc scan/pushed_scan.cc scan/row_fetcher.cc scan/span_reader.cc
-          scan/statement_snapshot.cc scan/stream_scan.cc scan/table_pager.cc scan/transition_table.cc spill/entry_sorter.cc spill/row_store.cc spill/sorter.cc
+          scan/statement_snapshot.cc scan/stream_scan.cc scan/table_pager.cc scan/transition_table.cc scan/vector_scan.cc scan/vector_search.cc spill/entry_sorter.cc spill/row_store.cc spill/sorter.cc
           spill/spill_file.cc spill/value_set.cc write/after_events.cc write/entry_encoding.cc write/inverted_writer.cc write/merge.cc
           write/plain_remover.cc write/range_delete.cc write/sorted_entries.cc write/routing.cc write/row_changer.cc write/row_changes.cc write/storage_loader.cc
           write/table_loader.cc write/triggers.cc write/tsvector_trigger.cc

@@ -7,6 +7,7 @@
 #include "sql/run/scan/scan_counts.h"
 #include "sql/run/scan/span_reader.h"
 #include "sql/run/scan/stream_scan.h"
+#include "sql/run/scan/vector_scan.h"
 #include "sql/run/step_cursors.h"
 #include "sql/state/work.h"
 
@@ -121,6 +122,7 @@ class IndexUnionCursor final : public Cursor {
 }  // namespace
 
 std::unique_ptr<Cursor> OpenStep(const TableScan& plan, Execution& execution, const Frame& frame) {
+  if (plan.nearest) return OpenVectorScan(plan, execution, frame);
   if (plan.inverted) return OpenInvertedScan(plan, execution, frame);
   const bool prefetches = ScanPrefetcher::Admits(plan, execution, frame);
   if (!prefetches) {

@@ -124,7 +124,9 @@ class IncrementalSortCursor final : public Cursor {
       COT_CO_ASSIGN(const auto wanted, co_await SortedRowsWanted(&plan_, &x_, frame_));
       section_.emplace(x_, plan_.keys);
       if (wanted && *wanted <= kTopRowsMax.value()) section_->KeepFirst(*wanted);
-      COT_CO_TRY(co_await Gather(wanted.value_or(std::min(want, kBatchRows.value()))));
+      const std::size_t some =
+          plan_.approximate ? SIZE_MAX / 2 : std::min(want, kBatchRows.value());
+      COT_CO_TRY(co_await Gather(wanted.value_or(some)));
       ended_ = ended_ || wanted.has_value();
     }
   }

@@ -9,10 +9,12 @@
 
 #include "sql/bind/binder.h"
 #include "sql/catalog/inheritance.h"
+#include "sql/catalog/vector_layout.h"
 #include "sql/run/analyze.h"
 #include "sql/state/object_rights.h"
 #include "sql/state/rights.h"
 #include "sql/state/statistics/statistics_cache.h"
+#include "sql/state/vector_indexes.h"
 
 namespace coterie::sql {
 
@@ -155,6 +157,10 @@ Task<SqlResult<CommandAnswer>> RunVacuum(SqlSession* session, StatementPtr state
   COT_CO_ASSIGN(std::vector<AnalysisRequest> requests, VacuumedTables(state, *statement, analyze));
   for (AnalysisRequest& request : requests) {
     const Table& table = *request.table;
+    for (const catalog::Index& index : table.stored.indexes()) {
+      if (s.is_vacuumcmd != 0 && MetricOfIndex(index))
+        co_await state.database.vector_indexes().CatchUp(&state, index.storage());
+    }
     // PostgreSQL allows only the owner. Earlier releases allowed readers, and that stays.
     if (!CheckOwner(state, table) && !CurrentActor(state)->Owns(kDatabaseOwnerRole) &&
         !HasAnyPrivilege(state, table, privilege::kSelect)) {

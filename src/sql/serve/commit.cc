@@ -16,6 +16,7 @@
 #include "sql/state/activity/transaction_ids.h"
 #include "sql/state/advisory_locks.h"
 #include "sql/state/statistics/statistics_cache.h"
+#include "sql/state/vector_indexes.h"
 #include "sql/types/names.h"
 #include "sql/types/user_types.h"
 
@@ -200,6 +201,8 @@ Task<SqlStatus> SqlSession::Commit() {
   if (work_ != nullptr) done = co_await RunBeforeCommit();
   CloseCursors();
   std::shared_ptr<const relay::EffectBuffer> awaited;
+  std::set<std::uint32_t> vector_storages;
+  const bool defines = state_.catalog_changed;
   if (const std::unique_ptr<Work> work = std::move(work_)) {
     if (work->effects() != nullptr && state_.settings.IsOn("coterie.await_delivery"))
       awaited = work->effects();
@@ -210,6 +213,7 @@ Task<SqlStatus> SqlSession::Commit() {
     if (done) done = state_.database.locks().Check(state_);
     if (done && id != 0) done = ids.MarkCommit(id, work.get());
     if (done) done = co_await work->Commit();
+    if (done) vector_storages = std::move(work->vector_storages);
     if (!done && id != 0 && !done.error().Is("40003")) ids.Unmark(id);
     if (done && work->has_written()) state_.wrote_at = std::max(state_.wrote_at, work->at());
   }
@@ -221,6 +225,11 @@ Task<SqlStatus> SqlSession::Commit() {
   if (schema_locks_.is_releasing()) co_await schema_locks_.AwaitRelease();
   if (!state_.advisory.empty() || ends_id_) co_await LetGoOfLocks();
   if (done && awaited != nullptr) co_await AwaitEffects(&state_, std::move(awaited));
+  for (const std::uint32_t storage : vector_storages) {
+    state_.database.vector_indexes().Wake(storage);
+    // A new index is expected to be fast once its statement has returned.
+    if (defines) co_await state_.database.vector_indexes().CatchUp(&state_, storage);
+  }
   if (done && !roles.empty()) {
     done = co_await MakeRoleChanges(&state_, std::move(roles));
     if (!done) done.error().detail = "The transaction is committed, but not its changes of roles.";

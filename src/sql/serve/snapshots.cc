@@ -4,6 +4,8 @@
 #include <utility>
 
 #include "sql/mutants.h"
+#include "sql/replication/lsn.h"
+#include "sql/replication/slots.h"
 #include "sql/run/scan/statement_snapshot.h"
 #include "sql/serve/portal.h"
 #include "sql/serve/sql_session.h"
@@ -79,10 +81,17 @@ Task<SqlStatus> SqlSession::ImportSnapshot(std::string identifier) {
                        "read-only transaction");
     }
   }
+  // That of a replication slot has no exporter. It is a time whose history the slot holds.
+  bool imported = id && id->snapshot.node == NodeId() && id->snapshot.transaction == 0;
+  if (imported) {
+    const Lsn lsn = LsnOfMs(clock::PhysicalMs(id->snapshot.at));
+    co_await AwaitLsn(&state_.database.world(), lsn);
+    const std::string time = ToText(type_oid::kTimestamptz, Datum(TimestampOfLsn(lsn)), {});
+    COT_CO_TRY(state_.settings.Set("coterie.as_of", time, /*local=*/true));
+  }
   COT_CO_ASSIGN(const clock::HybridTime as_of, AsOf());
   std::unique_ptr<Work> work = NewWork(isolation, as_of);
-  bool imported = false;
-  if (id) {
+  if (id && !imported) {
     COT_CO_ASSIGN(imported, co_await work->ImportSnapshot(id->snapshot));
   }
   if (!imported)

@@ -37,6 +37,7 @@ SqlSession::SqlSession(Database& database, SessionStart start)
 }
 
 SqlSession::~SqlSession() {
+  state_.background.Cancel();
   state_.database.monitor().Remove(&state_);
   state_.cursors.clear();
   state_.activity.Disconnect(ending_);

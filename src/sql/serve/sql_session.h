@@ -11,6 +11,7 @@
 #include <utility>
 #include <vector>
 
+#include "sql/change_stream.h"
 #include "sql/serve/plan_cache.h"
 #include "sql/serve/shared_trees.h"
 #include "sql/serve/table_locks.h"
@@ -68,6 +69,8 @@ class SqlSession final : public Session {
   void OnListStatements(std::function<NamedStatements()> list) override {
     list_statements_ = std::move(list);
   }
+  SqlStatus CheckMayReplicate() const override;
+  runtime::Task<SqlResult<ReplicationReply>> RunReplicationCommand(std::string text) override;
   void SetEnding(Ending ending) override { ending_ = ending; }
 
   // For portals and commands.

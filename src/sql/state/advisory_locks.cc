@@ -120,6 +120,17 @@ SqlError Lost() {
 
 }  // namespace
 
+Task<Result<bool>> IsAdvisoryLockHeld(RangeTransaction* transaction, std::string lock,
+                                      std::int64_t now) {
+  COT_CO_ASSIGN(const auto found, co_await transaction->Get(AdvisoryKey(lock)));
+  COT_CO_ASSIGN(const catalog::AdvisoryLock record, Read<catalog::AdvisoryLock>(found));
+  for (const auto& holder : record.holders()) {
+    COT_CO_ASSIGN(const bool lives, co_await Lives(transaction, holder.tenure(), now));
+    if (lives) co_return true;
+  }
+  co_return false;
+}
+
 /// A place in this reactor's queue for one lock. Only the first waiter tries to take it: when a
 /// session here gives it back, and from time to time, since one elsewhere may have.
 class AdvisoryLocks::Waiter {

@@ -8,6 +8,7 @@
 #include <vector>
 
 #include "base/time.h"
+#include "node/kind/ranges.h"
 #include "runtime/scope.h"
 #include "runtime/sync.h"
 #include "sql/error.h"
@@ -84,5 +85,9 @@ class AdvisoryLocks {
   std::map<std::string, std::list<Waiter*>> waiters_;  // by lock; no list is empty
   runtime::Scope scope_;
 };
+
+/// Whether a session of any node holds the lock. `now`: as timestamptz.
+runtime::Task<Result<bool>> IsAdvisoryLockHeld(node::RangeTransaction* transaction,
+                                               std::string lock, std::int64_t now);
 
 }  // namespace coterie::sql

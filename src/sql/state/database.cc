@@ -23,6 +23,7 @@
 #include "sql/state/sweeper.h"
 #include "sql/state/table_shards.h"
 #include "sql/state/tablespaces.h"
+#include "sql/state/vector_indexes.h"
 #include "sql/state/work.h"
 
 namespace coterie::sql {
@@ -123,7 +124,8 @@ Database::Database(runtime::World& world, node::Ranges& ranges, std::string keys
       sweeper_(std::make_unique<Sweeper>(*this)),
       lease_(std::make_unique<CatalogLease>(*this)),
       lock_manager_(std::make_unique<LockManager>(*this)),
-      transaction_ids_(std::make_unique<TransactionIds>(*this)) {
+      transaction_ids_(std::make_unique<TransactionIds>(*this)),
+      vector_indexes_(std::make_unique<VectorIndexes>(*this)) {
   monitor_->Add(this);
 }
 

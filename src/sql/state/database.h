@@ -35,6 +35,7 @@ class StatisticsRefresher;
 class Sweeper;
 class Tablespaces;
 class TransactionIds;
+class VectorIndexes;
 class Work;
 struct ClusterServices;
 
@@ -71,6 +72,7 @@ class Database {
   StatisticsRefresher& refresher() { return *refresher_; }
   Monitor& monitor() { return *monitor_; }
   UsageCounters& usage() { return usage_; }
+  VectorIndexes& vector_indexes() { return *vector_indexes_; }
   TransactionIds& transaction_ids() { return *transaction_ids_; }
 
   /// What the node has beside the keyspace; as it is, it has none of that.
@@ -138,6 +140,7 @@ class Database {
   std::uint32_t row_versions_drawn = 0;  ///< see run/row_version.h
   /// Never null. The databases of a reactor share one.
   std::shared_ptr<Offloader> offloader;
+  std::size_t message_bytes = 0;       ///< of logical messages, since old ones were last removed
   std::uint64_t revocations_seen = 0;  ///< see AreRightsStale
 
   /// As last seen by anybody here; it may be old.
@@ -189,6 +192,7 @@ class Database {
   std::unique_ptr<CatalogLease> lease_;
   std::unique_ptr<LockManager> lock_manager_;
   std::unique_ptr<TransactionIds> transaction_ids_;
+  std::unique_ptr<VectorIndexes> vector_indexes_;
   std::shared_ptr<Tablespaces> tablespaces_;  // null until a table has a placement
   runtime::Scope scope_;
 };

@@ -88,15 +88,16 @@ class DatabaseFiller {
     item->set_value(entry.SerializeAsString());
   }
 
-  /// Locks, leases, prepared transactions, and temporary and dropped tables stay behind.
+  /// Locks, leases, slots, prepared transactions, and temporary and dropped tables stay behind.
   bool IsCopied(std::string_view key) const {
     if (IsInsertLogKey(key)) return false;
     if (const std::uint32_t storage = StorageOf(key); storage != 0)
       return !garbage_.contains(GarbageKey(storage));
     if (IsOfKind(key, StatisticsKey(0)))
       return !garbage_.contains(GarbageKey(StorageOfStatistics(key)));
-    for (const std::string& sample : {AdvisoryKey(""), ChangesKey(0), GarbageKey(0), TenureKey(0),
-                                      PreparedKey(""), TurnKey(), VersionKey()}) {
+    for (const std::string& sample :
+         {AdvisoryKey(""), ChangesKey(0), GarbageKey(0), TenureKey(0), PreparedKey(""), TurnKey(),
+          VersionKey(), SlotKey(""), MessageKey("")}) {
       if (IsOfKind(key, sample)) return key == VersionKey();
     }
     return true;

@@ -174,6 +174,8 @@ struct SessionState {
   /// When it last wrote something: what coterie.token says, for other sessions to see that, too.
   clock::HybridTime wrote_at{};
 
+  runtime::Scope background;  ///< work that ends with the session
+
   bool cancelled = false;
   bool cancel_requested = false;      ///< as `cancelled`, but WHEN query_canceled may catch it
   std::optional<Instant> deadline;    ///< statement_timeout

@@ -59,12 +59,14 @@ constexpr SettingInfo kSettings[] = {
     {"coterie.disabled_rules", "", Kind::kText},
     {"coterie.legacy_grants", "auto", Kind::kEnum, false, "auto,on,off"},
     {"coterie.max_staleness", "0", Kind::kMilliseconds},
+    {"coterie.slot_retention", "1d", Kind::kMilliseconds},
     {"coterie.token", "", Kind::kText},
     {"coterie.xmin_warning", "on", Kind::kBool},
     {"cpu_index_tuple_cost", "0.005", Kind::kText},
     {"cpu_operator_cost", "0.0025", Kind::kText},
     {"cpu_tuple_cost", "0.01", Kind::kText},
     {"cursor_tuple_fraction", "0.1", Kind::kText},
+    {"data_directory_mode", "0700", Kind::kFixed},
     {"deadlock_timeout", "1s", Kind::kMilliseconds},
     {"default_statistics_target", "100", Kind::kInteger},
     {"default_table_access_method", "heap", Kind::kText},
@@ -106,11 +108,18 @@ constexpr SettingInfo kSettings[] = {
     {"gin_fuzzy_search_limit", "0", Kind::kInteger},
     {"gin_pending_list_limit", "4MB", Kind::kText},
     {"hash_mem_multiplier", "2", Kind::kText},
+    {"hnsw.ef_search", "40", Kind::kInteger},
+    {"hnsw.iterative_scan", "off", Kind::kEnum, false, "off,relaxed_order,strict_order"},
+    {"hnsw.max_scan_tuples", "20000", Kind::kInteger},
+    {"hnsw.scan_mem_multiplier", "1", Kind::kText},
     {"idle_in_transaction_session_timeout", "0", Kind::kMilliseconds},
     {"idle_session_timeout", "0", Kind::kFixed},
     {"in_hot_standby", "off", Kind::kFixed, true},
     {"integer_datetimes", "on", Kind::kFixed, true},
     {"is_superuser", "on", Kind::kFixed, true},
+    {"ivfflat.iterative_scan", "off", Kind::kEnum, false, "off,relaxed_order"},
+    {"ivfflat.max_probes", "32768", Kind::kInteger},
+    {"ivfflat.probes", "1", Kind::kInteger},
     {"jit", "off", Kind::kBool},
     {"jit_above_cost", "100000", Kind::kText},
     {"jit_inline_above_cost", "500000", Kind::kText},
@@ -135,6 +144,8 @@ constexpr SettingInfo kSettings[] = {
     {"max_parallel_workers", "8", Kind::kInteger},
     {"max_parallel_workers_per_gather", "2", Kind::kInteger},
     {"max_prepared_transactions", "100", Kind::kFixed},
+    {"max_replication_slots", "100", Kind::kFixed},
+    {"max_wal_senders", "100", Kind::kFixed},
     {"min_parallel_index_scan_size", "512kB", Kind::kText},
     {"min_parallel_table_scan_size", "8MB", Kind::kText},
     {"parallel_leader_participation", "on", Kind::kBool},
@@ -182,6 +193,8 @@ constexpr SettingInfo kSettings[] = {
     {"transaction_isolation", "read committed", Kind::kEnum, false,
      "serializable,repeatable read,read committed,read uncommitted"},
     {"transaction_read_only", "off", Kind::kBool},
+    {"wal_level", "logical", Kind::kFixed},
+    {"wal_sender_timeout", "1min", Kind::kMilliseconds},
     {"work_mem", "256MB", Kind::kText},
     {"xmloption", "content", Kind::kEnum, false, "content,document"},
 };
@@ -322,6 +335,23 @@ bool IsPointInTime(std::string_view text, std::string_view zone) {
 bool IsEnglish(std::string_view locale) {
   const std::string_view name = locale.substr(0, locale.find('.'));
   return name.empty() || name == "C" || name == "POSIX" || name == "en_US";
+}
+
+SqlStatus CheckVectorSetting(std::string_view name, const std::string& value) {
+  constexpr std::pair<std::string_view, double> kLimits[] = {{"hnsw.ef_search", 1000},
+                                                             {"hnsw.max_scan_tuples", INT32_MAX},
+                                                             {"hnsw.scan_mem_multiplier", 1000},
+                                                             {"ivfflat.max_probes", 32768},
+                                                             {"ivfflat.probes", 32768}};
+  for (const auto& [limited, most] : kLimits) {
+    if (name != limited) continue;
+    const double number = std::strtod(value.c_str(), nullptr);
+    if (number >= 1 && number <= most) break;
+    return Refuse(
+        "22023", fmt::format(R"({} is outside the valid range for parameter "{}" (1 .. {}))", value,
+                             name, most));
+  }
+  return {};
 }
 
 /// Error 0A000: in PostgreSQL the value changes results or permissions, and here it would not.
@@ -497,6 +527,7 @@ SqlStatus Settings::Set(std::string_view name, std::string value, bool local) {
                          key == "coterie.backlog_limit" || key.starts_with("session_") ||
                          key.starts_with("pg_stat_statements.");
     if (guarded && check_change) COT_TRY(check_change(key, value));
+    COT_TRY(CheckVectorSetting(key, value));
     if (key == "coterie.disabled_rules") COT_TRY(ParseRules(value));
     if (key == "client_encoding") {
       COT_ASSIGN(const Encoding* const encoding, Encoding::Find(value));

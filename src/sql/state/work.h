@@ -276,6 +276,8 @@ class Work : public runtime::ListNode {
   bool HasWrittenTwice(Oid table) const { return written_twice_.contains(table); }
   const std::map<Oid, CatalogPtr>& written() const { return written_; }
 
+  /// The storages of the vector indexes to which it has added pending records.
+  std::set<std::uint32_t> vector_storages;
   /// Of the rows that it writes (run/row_version.h); 0: not drawn yet. Each savepoint has its own.
   std::uint32_t row_version = 0;
 

@@ -36,7 +36,8 @@ Datum FormattedTypeName(Arguments arguments, Execution& x) {
     if (type == type_oid::kBpchar) return Text("bpchar");
     if (type == ArrayTypeOf(type_oid::kBpchar)) return Text("bpchar[]");
   }
-  if (FindType(type) != nullptr && !IsExtensionMember(type))
+  if (IsExtensionMember(type)) return Datum::Text(x.names().TypeName(type, modifier));
+  if (FindType(type) != nullptr)
     return Datum::Text(FormatBuiltInType(type, modifier, x.call.style.names));
   const std::string own = x.call.style.names->NameOf(type_oid::kRegtype, type);
   return Datum::Text(own.empty() ? "???" : own);
@@ -337,11 +338,6 @@ std::vector<SessionFunction> Particulars() {
        .result = kText,
        .defaults = 1,
        .call = RuleText},
-      {.name = "pg_relation_is_publishable",
-       .since = 10,
-       .arguments = {kRegclass},
-       .result = kBool,
-       .call = Yes},
       {.name = "obj_description",
        .since = 10,
        .arguments = {kOid, kName},

@@ -95,13 +95,24 @@ class DependencyRows {
       Add({SystemTableOfObject(member), member}, {kPgExtension, extension.oid()}, kExtension);
       if (const OperatorClass* const one = FindOperatorClass(member)) families.insert(one->family);
     }
-    constexpr Oid kOfOperatorFamilies = 2753;
+    constexpr Oid kOfOperatorFamilies = 2753, kOfAccessMethods = 2601;
+    for (const Oid method : {method_oid::kIvfflat, method_oid::kHnsw}) {
+      if (extension.name() == "vector")
+        Add({kOfAccessMethods, method}, {kPgExtension, extension.oid()}, kExtension);
+    }
     for (const Oid family : families)
       Add({kOfOperatorFamilies, family}, {kPgExtension, extension.oid()}, kExtension);
   }
 
   void AddCatalogObject(const catalog::Object& object) {
     const ObjectAddress self{SystemTableOf(KindOf(object)), object.oid()};
+    if (object.has_publication()) return;
+    if (object.has_publication_member()) {
+      const Oid table = object.publication_member().table();
+      Add(self, {SystemTableOf(ObjectKind::kPublication), object.part_of()}, kAuto);
+      return Add(self, {table != 0 ? kPgClass : kPgNamespace, table != 0 ? table : object.schema()},
+                 kAuto);
+    }
     Add(self, {kPgNamespace, object.schema()});
     if (KindOf(object) == ObjectKind::kType) {
       Add({kPgType, ArrayTypeOf(object.oid())}, self, kInternal);

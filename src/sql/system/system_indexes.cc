@@ -14,7 +14,7 @@ namespace coterie::sql {
 
 namespace {
 
-void FillAccessMethods(const Catalog& /*catalog*/, Execution& /*x*/, Rows& rows) {
+void FillAccessMethods(const Catalog& catalog, Execution& /*x*/, Rows& rows) {
   const auto add = [&rows](Oid oid, std::string_view name, Oid handler, char type) {
     rows.Add({{"oid", Number(oid)},
               {"amname", Text(name)},
@@ -22,7 +22,10 @@ void FillAccessMethods(const Catalog& /*catalog*/, Execution& /*x*/, Rows& rows)
               {"amtype", Letter(type)}});
   };
   add(2, "heap", 3, 't');
-  for (const AccessMethod& one : AllAccessMethods()) add(one.oid, one.name, one.handler, 'i');
+  for (const AccessMethod& one : AllAccessMethods()) {
+    if (!IsVectorMethod(one.oid) || catalog.FindExtension("vector") != nullptr)
+      add(one.oid, one.name, one.handler, 'i');
+  }
 }
 
 Datum OwnerOfOperatorClass(const Catalog& catalog, const OperatorClass& one, Execution& x) {

@@ -14,7 +14,9 @@ set(sql_types_sources
     encodings/conversions.cc encodings/encoding.cc
     extensions/builder.cc extensions/citext.cc extensions/distances.cc extensions/extension.cc extensions/hstore.cc extensions/hstore_functions.cc
     extensions/lquery.cc extensions/ltree.cc extensions/ltree_functions.cc extensions/ltree_keys.cc extensions/ltxtquery.cc extensions/passwords.cc
-    extensions/amcheck.cc extensions/pgcrypto.cc extensions/stat_statements.cc
+    extensions/amcheck.cc extensions/pgcrypto.cc 
+          vectors/partitioning.cc vectors/vector_codes.cc vectors/vector_forms.cc vectors/vector_functions.cc vectors/vector_math.cc
+          vectors/vector_values.cc extensions/stat_statements.cc
     hashing/value_hash.cc
     inverted/array_keys.cc inverted/jsonb_keys.cc inverted/key_query.cc inverted/network_keys.cc inverted/operator_class_table.cc inverted/operator_classes.cc
     jsonpath/date_time.cc jsonpath/evaluator.cc jsonpath/functions.cc jsonpath/jsonpath.cc jsonpath/methods.cc jsonpath/parser.cc jsonpath/predicates.cc
@@ -29,7 +31,7 @@ set(sql_types_sources
     search/tsvector_keys.cc search/unaccent.cc)
 coterie_library(coterie_sql_types SOURCES ${sql_types_sources}
   DEPS coterie_base fmt::fmt cctz mpfr gmpxx gmp icuuc icui18n re2 stemmer crypt xxhash OpenSSL::Crypto)
-coterie_library(coterie_sql_fold SOURCES scan/bloom_filter.cc scan/key_index.cc row_fold.cc scan/row_batch.cc scan/row_scan.cc scan/scan_compile.cc scan/scan_expression.cc scan/scan_functions.cc scan/scan_page.cc scan/scan_value.cc
+coterie_library(coterie_sql_fold SOURCES scan/bloom_filter.cc scan/key_index.cc row_fold.cc vectors/nearest_rows.cc scan/row_batch.cc scan/row_scan.cc scan/scan_compile.cc scan/scan_expression.cc scan/scan_functions.cc scan/scan_page.cc scan/scan_value.cc
   DEPS coterie_sql_types coterie_proto_coterie)
 
 set(sql_types_testing testing/evaluate.cc testing/literals.cc)

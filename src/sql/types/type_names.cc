@@ -2,6 +2,7 @@
 #include <charconv>
 
 #include "sql/types/enums.h"
+#include "sql/types/extensions/extension.h"
 #include "sql/types/names.h"
 #include "sql/types/reals.h"
 #include "sql/types/texts.h"
@@ -157,6 +158,9 @@ std::string FormatType(Oid type, std::int32_t modifier) {
       return fmt::format("timestamp({}) with time zone", modifier);
     case type_oid::kBit:
     case type_oid::kVarbit:
+    case type_oid::kVector:
+    case type_oid::kHalfvec:
+    case type_oid::kSparsevec:
       return fmt::format("{}({})", known->sql_name, modifier);
     default:
       return std::string(known->sql_name);

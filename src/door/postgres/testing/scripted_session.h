@@ -8,6 +8,7 @@
 
 #include "runtime/sync.h"
 #include "runtime/world.h"
+#include "sql/change_stream.h"
 #include "sql/session.h"
 
 namespace coterie::door::postgres {
@@ -32,6 +33,12 @@ struct Script {
 ///     COPY t FROM STDIN [options]; COPY t TO STDOUT [options]
 class ScriptedSession final : public sql::Session {
  public:
+  sql::SqlStatus CheckMayReplicate() const override { return sql::Refuse("0A000", "no slots"); }
+  runtime::Task<sql::SqlResult<sql::ReplicationReply>> RunReplicationCommand(
+      std::string /*text*/) override {
+    co_return sql::Refuse("0A000", "no slots");
+  }
+
   ScriptedSession(Script& script, const sql::SessionStart& start);
   ~ScriptedSession() override { --script_.sessions; }
 

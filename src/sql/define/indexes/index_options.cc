@@ -65,10 +65,41 @@ SqlStatus CheckMethodOption(Oid method, std::string_view option) {
                                         {"gin_pending_list_limit", kInteger, 64, INT32_MAX}};
   constexpr IndexOptionRule kOfBrin[] = {{"autosummarize", kBoolean},
                                          {"pages_per_range", kInteger, 1, 131072}};
+  constexpr IndexOptionRule kOfHnsw[] = {{"m", kInteger, 2, 100},
+                                         {"ef_construction", kInteger, 4, 1000}};
+  constexpr IndexOptionRule kOfIvfflat[] = {{"lists", kInteger, 1, 32768}};
+  if (method == method_oid::kHnsw) return CheckIndexOption(kOfHnsw, option);
+  if (method == method_oid::kIvfflat) return CheckIndexOption(kOfIvfflat, option);
   if (method == method_oid::kGist) return CheckIndexOption(kOfGist, option);
   if (method == method_oid::kGin) return CheckIndexOption(kOfGin, option);
   if (method == method_oid::kBrin) return CheckIndexOption(kOfBrin, option);
   return CheckIndexOption({&kFill, 1}, option);
+}
+
+// The options of hnsw have no effect, but a dump must restore into pgvector.
+SqlStatus CheckOptionsTogether(const catalog::Index& index) {
+  if (index.method() != method_oid::kHnsw) return {};
+  double links = 16;
+  double candidates = 64;
+  for (const std::string& option : index.options()) {
+    const double value = std::strtod(option.c_str() + option.find('=') + 1, nullptr);
+    (option.starts_with("m=") ? links : candidates) = value;
+  }
+  if (candidates >= 2 * links) return {};
+  return Refuse("22023", "ef_construction must be greater than or equal to 2 * m");
+}
+
+SqlStatus CheckIndexedDimensions(const catalog::Index& index, Oid type, std::int32_t modifier) {
+  const std::string_view method = index.method() == method_oid::kHnsw ? "hnsw" : "ivfflat";
+  if (type == type_oid::kVarbit)
+    return Refuse("0A000", fmt::format("type not supported for {} index", method));
+  if (modifier < 0) return Refuse("22023", "column does not have dimensions");
+  const std::int32_t most = type == type_oid::kVector    ? 2000
+                            : type == type_oid::kHalfvec ? 4000
+                                                         : 64'000;
+  if (type == type_oid::kSparsevec || modifier <= most) return {};
+  return Refuse("54000", fmt::format("column cannot have more than {} dimensions for {} index",
+                                     most, method));
 }
 
 SqlStatus CheckClassOption(const OperatorClass& operator_class, std::string_view option) {

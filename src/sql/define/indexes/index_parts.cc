@@ -84,6 +84,7 @@ class IndexPartReader {
     COT_TRY(IsInverted(index_) ? ReadClass(element, type, &part)
                                : ReadBtreeClass(element, type, &part));
     COT_TRY(ReadClassOptions(COT_NODES(&element, opclassopts), &part));
+    if (IsVectorMethod(index_.method())) COT_TRY(CheckDimensionsOf(part));
     return ReadOrder(element, &part);
   }
 
@@ -106,6 +107,20 @@ class IndexPartReader {
     if (column < 0) return Refuse("42703", fmt::format("column \"{}\" does not exist", name));
     part->set_column(static_cast<std::uint32_t>(column) + 1);
     return table_->types[static_cast<std::size_t>(column)];
+  }
+
+  SqlStatus CheckDimensionsOf(const catalog::IndexPart& part) const {
+    TypeRef declared;
+    if (part.column() != 0) {
+      const catalog::Column& column = table_->stored.columns(static_cast<int>(part.column()) - 1);
+      declared = {.type = column.type(), .modifier = column.modifier()};
+    } else {
+      COT_ASSIGN(const ExprPtr value, definer_.NewBinder().BindOver(table_, part.expression(), 0));
+      declared = {.type = value->type, .modifier = value->modifier};
+    }
+    const CatalogNames names = definer_.names();
+    const TypeRef base = BaseType(declared.type, declared.modifier, &names);
+    return CheckIndexedDimensions(index_, base.type, base.modifier);
   }
 
   const OperatorClass* LookUp(Nodes name) const {
@@ -228,7 +243,8 @@ SqlResult<catalog::Index> ReadIndexDefinition(
     Definer& definer, const catalog::Relation& table, std::string_view method,
     const std::vector<const PgQuery__IndexElem*>& elements, Nodes options) {
   const AccessMethod* const found = FindAccessMethod(method.empty() ? "btree" : method);
-  if (found == nullptr)
+  if (found == nullptr ||
+      (IsVectorMethod(found->oid) && definer.current().FindExtension("vector") == nullptr))
     return Refuse("42704", fmt::format("access method \"{}\" does not exist", method));
   catalog::Index index;
   if (found->oid != method_oid::kBtree) {
@@ -252,7 +268,7 @@ SqlStatus SetIndexOptions(const Definer& definer, Nodes options, catalog::Index*
   if (!IsInverted(*index)) return {};
   for (const std::string& option : index->options())
     COT_TRY(CheckMethodOption(index->method(), option));
-  return {};
+  return CheckOptionsTogether(*index);
 }
 
 SqlStatus RenewOperatorClasses(Definer& definer, catalog::Relation* table) {

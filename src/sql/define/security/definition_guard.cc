@@ -269,7 +269,11 @@ SqlStatus DefinitionGuard::Admit(const Catalog& now, catalog::Extension* extensi
 SqlStatus DefinitionGuard::Admit(const Catalog& now, catalog::Object* object) {
   if (object->has_range() && now.FindObject(object->oid()) == nullptr)
     COT_TRY(CheckTypeUsage(session_, now, object->range().subtype()));
-  COT_TRY(AdmitEntry(now, object->schema(), AclKind::kType, object));
+  // A publication is in no schema of a user. Its members have no owner, and its statements check
+  // who may change them.
+  if (object->has_publication_member()) return {};
+  COT_TRY(
+      AdmitEntry(now, object->has_publication() ? 0 : object->schema(), AclKind::kType, object));
   if (KindOf(*object) != ObjectKind::kType && object->has_security())
     object->mutable_security()->clear_acl();
   return {};

@@ -51,7 +51,8 @@ SqlResult<bool> BeginTransfer(Definer& definer, const SecuredEntry& entry, RoleI
   if (OwnerOf(entry.security) == to) return false;
   COT_TRY(CheckMayBecomeOwner(session, to));
   if (!HasOwnership(session)) return false;
-  if (entry.kind == AclKind::kSchema) {
+  if (entry.kind == AclKind::kSchema ||
+      entry.system_table == SystemTableOf(ObjectKind::kPublication)) {
     COT_TRY(CheckDatabasePrivilege(session, privilege::kCreate));
   } else if (!actor->owns_all()) {
     const catalog::Schema& schema = definer.current().schemas().find(entry.schema)->second;

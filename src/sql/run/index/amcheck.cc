@@ -14,6 +14,7 @@
 #include "sql/catalog/exclusion.h"
 #include "sql/catalog/inverted_layout.h"
 #include "sql/catalog/layout.h"
+#include "sql/catalog/vector_layout.h"
 #include "sql/plan/table_scan.h"
 #include "sql/run/index/value_records.h"
 #include "sql/run/open_plan.h"
@@ -47,6 +48,7 @@ class IndexComparison {
         memory_(x) {}
 
   Task<SqlStatus> Run() {
+    if (MetricOfIndex(index_)) co_return Refuse("0A000", "a vector index cannot be checked");
     TableScan scan;
     scan.table = table_;
     scan.key_place = static_cast<int>(table_->types.size());

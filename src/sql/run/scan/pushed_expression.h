@@ -20,6 +20,10 @@ class ExpressionPusher {
 
   /// False: it cannot be sent. Never runs a subquery, and never fails the statement.
   bool Push(const Expr& expression, pushdown::Expression* out);
+  /// Nullopt: it differs between the scan's rows, or could not be had.
+  std::optional<Datum> FixedValueOf(const Expr& e) {
+    return IsSameForAllRows(e) ? ValueOf(e) : std::nullopt;
+  }
   /// Whether a value could not be had without waiting or failing, so that a later try may succeed.
   bool missed_value() const { return missed_value_; }
   /// The column of the table that is at this place; nullopt: none.

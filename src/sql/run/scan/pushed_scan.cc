@@ -5,9 +5,11 @@
 
 #include "sql/run/scan/pushed_expression.h"
 #include "sql/state/session_state.h"
+#include "sql/state/work.h"
 #include "sql/types/row_fold.h"
 #include "sql/types/scan/row_scan.h"
 #include "sql/types/scan/scan_expression.h"
+#include "sql/types/vectors/nearest_rows.h"
 
 namespace coterie::sql {
 
@@ -24,7 +26,7 @@ bool SumsReals(const pushdown::Fold& fold) {
 class ProgramBuilder {
  public:
   ProgramBuilder(const TableScan& scan, Execution& x, const Frame& frame)
-      : scan_(scan), pusher_(scan, x, frame) {
+      : scan_(scan), x_(x), pusher_(scan, x, frame) {
     const Table& table = *scan.table;
     program_.set_table_columns(static_cast<std::uint32_t>(table.types.size()));
     program_.set_keys(scan.key_place >= 0);
@@ -44,6 +46,8 @@ class ProgramBuilder {
     for (const ExprPtr& condition : scan_.condition) AddCondition(condition);
     for (; filters != nullptr; filters = filters->next) AddRuntimeFilter(*filters);
     if (group != nullptr && residual_.empty() && scan_.key_place < 0) AddFold(*group);
+    if (scan_.nearest_rows && group == nullptr && residual_.empty())
+      AddNearest(*scan_.nearest_rows);
     program_.set_reads_all(!MayStopEarly(scan_, group) && !SumsReals(program_.fold()));
     if (conjuncts_.arguments_size() == 1) {
       program_.mutable_filter()->Swap(conjuncts_.mutable_arguments(0));
@@ -56,7 +60,7 @@ class ProgramBuilder {
     if (residual_.size() > 1)
       residual_ = {Expr::Make(Expr::Kind::kAnd, type_oid::kBool, std::move(residual_))};
     out->residual = std::move(residual_);
-    out->filters = program_.has_filter() || program_.has_fold();
+    out->filters = program_.has_filter() || program_.has_fold() || program_.has_nearest();
     out->provisional = pusher_.missed_value();
     if (program_.ByteSizeLong() <= kProgramBytesMax)
       out->program = std::make_shared<const std::string>(program_.SerializeAsString());
@@ -124,6 +128,26 @@ class ProgramBuilder {
     if (fits && RowFold::Open(fold, checker_) != nullptr) program_.mutable_fold()->Swap(&fold);
   }
 
+  // A shard would count rows among the nearest that the transaction has changed or removed.
+  void AddNearest(const NearestRowsHint& hint) {
+    const Oid type = scan_.table->types[hint.column];
+    const std::optional<Datum> query = pusher_.FixedValueOf(*hint.query);
+    if (x_.work.has_written() || !query || query->is_null() || !IsDenseVector(type)) return;
+    std::int64_t rows = 0;
+    for (const ExprPtr& count : {hint.count, hint.offset}) {
+      if (count == nullptr) continue;
+      const std::optional<Datum> value = pusher_.FixedValueOf(*count);
+      if (!value || value->is_null() || value->integer() < 0) return;
+      rows += std::min<std::int64_t>(value->integer(), NearestRows::kRowsMax + 1);
+    }
+    if (rows == 0 || rows > NearestRows::kRowsMax) return;
+    pushdown::Nearest& nearest = *program_.mutable_nearest();
+    nearest.set_column(static_cast<std::uint32_t>(hint.column));
+    nearest.set_metric(static_cast<std::uint32_t>(hint.metric));
+    nearest.set_query(query->text());
+    nearest.set_rows(static_cast<std::uint32_t>(rows));
+  }
+
   std::vector<std::size_t> SentColumns() const {
     std::vector<bool> sent = scan_.outputs;
     sent.resize(scan_.places.size(), true);
@@ -140,6 +164,7 @@ class ProgramBuilder {
   }
 
   const TableScan& scan_;
+  Execution& x_;
   ExpressionPusher pusher_;
   pushdown::Program program_;
   pushdown::Expression conjuncts_;

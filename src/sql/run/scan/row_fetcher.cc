@@ -168,8 +168,8 @@ Task<SqlStatus> RowFetcher::GetRows() {
   }
   // Since an entry was read, this transaction may have removed its row, or locked it after another
   // did. Without value records, an entry outlasts its row if its expression changes its result.
-  const bool may_go = plan_.inverted || plan_.stale_rule != nullptr || x_.work.has_written() ||
-                      x_.work.has_locked();
+  const bool may_go = plan_.inverted || plan_.nearest || plan_.stale_rule != nullptr ||
+                      x_.work.has_written() || x_.work.has_locked();
   for (std::size_t i = 0; i < records_.size(); ++i) {
     std::optional<std::string>& value = caches ? *cached[i] : values[i];
     if (!value && !may_go) co_return Refuse("XX002", "an index entry has no row");

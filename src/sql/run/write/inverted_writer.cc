@@ -5,12 +5,14 @@
 
 #include "sql/catalog/inverted_layout.h"
 #include "sql/catalog/layout.h"
+#include "sql/catalog/vector_layout.h"
 #include "sql/mutants.h"
 #include "sql/run/spill/sorter.h"
 #include "sql/run/write/sorted_entries.h"
 #include "sql/state/offloader.h"
 #include "sql/state/session_state.h"
 #include "sql/state/work.h"
+#include "sql/types/vectors/vector_codes.h"
 
 namespace coterie::sql {
 
@@ -65,6 +67,7 @@ class InvertedChange {
       if (stays && !records &&
           HaveSameInputs(table_, *rule_.parts[part], *before_.row, *after_.row))
         continue;
+      if (MetricOfIndex(*rule_.index)) co_return co_await WritePending(stays);
       Memory memory(x_);
       COT_CO_ASSIGN(SortedKeys removed, co_await KeysOf(&before_, part, &memory));
       COT_CO_ASSIGN(SortedKeys added, co_await KeysOf(&after_, part, &memory));
@@ -108,10 +111,27 @@ class InvertedChange {
     co_return SqlStatus();
   }
 
-  Task<SqlResult<SortedKeys>> KeysOf(const IndexedRow* version, std::size_t part, Memory* memory) {
+  /// Of a vector index. `stays`: both versions are indexed, under one key.
+  Task<SqlStatus> WritePending(bool stays) {
+    std::array<Datum, 2> values;
+    const std::array versions{&before_, &after_};
+    for (std::size_t i = 0; i < versions.size(); ++i) {
+      if (versions[i]->row == nullptr) continue;
+      COT_CO_ASSIGN(values[i], co_await ValueOf(versions[i], 0));
+    }
+    if (stays && values[0].is_text() && values[1].is_text() && values[0].text() == values[1].text())
+      co_return SqlStatus();
+    for (std::size_t i = 0; i < versions.size(); ++i) {
+      if (versions[i]->row == nullptr) continue;
+      IndexPair record = PendingRecordOf(x_, rule_, values[i], versions[i]->key, /*adds=*/i == 1);
+      COT_CO_TRY(WriteKey(std::move(record.key), Datum(std::move(record.value))));
+    }
+    if (MustPause()) COT_CO_TRY(co_await Pause());
+    co_return SqlStatus();
+  }
+
+  Task<SqlResult<Datum>> ValueOf(const IndexedRow* version, std::size_t part) {
     const Row* const row = version->row;
-    const KeyScheme* const scheme = KeySchemeOf(rule_.index->parts(static_cast<int>(part)));
-    if (row == nullptr || scheme == nullptr) co_return SortedKeys();
     const std::vector<ExprPtr> only = {rule_.parts[part]};
     Row value;
     if (rule_.index->records_values()) {
@@ -119,8 +139,15 @@ class InvertedChange {
     } else if (!x_.TryInTurn(only, Frame{.row = row}, &value)) {
       COT_CO_TRY(co_await x_.Compute(&only, Frame{.row = row}, &value));
     }
+    co_return std::move(value[0]);
+  }
+
+  Task<SqlResult<SortedKeys>> KeysOf(const IndexedRow* version, std::size_t part, Memory* memory) {
+    const KeyScheme* const scheme = KeySchemeOf(rule_.index->parts(static_cast<int>(part)));
+    if (version->row == nullptr || scheme == nullptr) co_return SortedKeys();
+    COT_CO_ASSIGN(Datum value, co_await ValueOf(version, part));
     COT_CO_ASSIGN(SortedKeys keys,
-                  co_await KeysOfValue(&x_, scheme, only[0]->type, std::move(value[0])));
+                  co_await KeysOfValue(&x_, scheme, rule_.parts[part]->type, std::move(value)));
     std::size_t bytes = 0;
     for (const std::string& key : keys) bytes += sizeof(std::string) + key.size();
     COT_CO_TRY(memory->Take(bytes));
@@ -193,6 +220,17 @@ Task<SqlResult<SortedKeys>> KeysOfValue(Execution* execution, const KeyScheme* s
     co_return ExtractSortedKeys(*scheme, type, value);
   auto extract = [scheme, type, value] { return ExtractSortedKeys(*scheme, type, value); };
   co_return co_await execution->session.database.offloader->Run(std::move(extract));
+}
+
+IndexPair PendingRecordOf(Execution& x, const TableRules::Entry& rule, const Datum& value,
+                          std::string_view row_key, bool adds) {
+  const VectorMetric metric = MetricOfIndex(*rule.index).value_or(VectorMetric::kL2);
+  const std::string code = EncodeVectorCode(IndexedElementsOf(metric, rule.parts[0]->type, value));
+  x.Spend(code.size());
+  x.work.vector_storages.insert(rule.index->storage());
+  auto [key, stored] = EncodePending(VectorKeys(rule.index->storage()), row_key, code, adds,
+                                     x.world.random().Next());
+  return {.key = std::move(key), .value = std::move(stored)};
 }
 
 Task<SqlStatus> WriteInvertedEntries(Execution* execution, const TableRules* rules,

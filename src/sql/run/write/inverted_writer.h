@@ -20,6 +20,11 @@ runtime::Task<SqlResult<std::vector<std::string>>> KeysOfValue(Execution* execut
                                                                const KeyScheme* scheme, Oid type,
                                                                Datum value);
 
+/// The record that tells a vector index that a row has gained or lost this value. The caller must
+/// write it. Requires: the index has a MetricOfIndex.
+IndexPair PendingRecordOf(Execution& x, const TableRules::Entry& rule, const Datum& value,
+                          std::string_view row_key, bool adds);
+
 /// A row as it is before or after a change.
 struct IndexedRow {
   const Row* row = nullptr;  ///< null: there is none

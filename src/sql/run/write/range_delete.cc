@@ -10,6 +10,7 @@
 #include "coterie/pushdown.pb.h"
 #include "sql/catalog/building.h"
 #include "sql/catalog/layout.h"
+#include "sql/catalog/vector_layout.h"
 #include "sql/run/key_spans.h"
 #include "sql/run/scan/scan_counts.h"
 #include "sql/run/scan/table_pager.h"
@@ -38,11 +39,15 @@ txn::Span SpanBehindPrefix(std::string prefix) {
 
 bool DeletesRanges(const Modify& plan, const TableScan& scan) {
   const TableRules& rules = *plan.rules;
-  // An index build writes entries for rows that it has not written itself.
+  // An index build writes entries for rows that it has not written itself, and so does the job of a
+  // vector index.
+  const auto has_other_writer = [](const catalog::Index& index) {
+    return IsBuilding(index) || MetricOfIndex(index);
+  };
   return plan.remove && plan.returning.empty() && rules.children.empty() && rules.views.empty() &&
          TableStream::Takes(scan) && scan.condition.empty() &&
          (scan.bounds.empty() || rules.entries.empty()) &&
-         std::ranges::none_of(rules.table->stored.indexes(), IsBuilding);
+         std::ranges::none_of(rules.table->stored.indexes(), has_other_writer);
 }
 
 /// The rows, and for a whole table its index entries and the chunks of its large rows.

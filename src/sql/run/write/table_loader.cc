@@ -9,6 +9,7 @@
 #include "sql/catalog/exclusion.h"
 #include "sql/catalog/inverted_layout.h"
 #include "sql/catalog/layout.h"
+#include "sql/catalog/vector_layout.h"
 #include "sql/run/constraints/first_duplicate.h"
 #include "sql/run/large_rows.h"
 #include "sql/run/locking.h"
@@ -189,6 +190,10 @@ Task<SqlStatus> TableLoader::AddValueRecord(std::size_t stream, Row values,
 
 Task<SqlStatus> TableLoader::AddInverted(std::size_t stream, Row values, std::string_view row_key) {
   const TableRules::Entry& rule = rules_.entries[stream - 1];
+  if (MetricOfIndex(*rule.index)) {
+    const IndexPair record = PendingRecordOf(x_, rule, values[0], row_key, /*adds=*/true);
+    co_return AddEntry(stream, record.key, record.value);
+  }
   const std::string value = EncodeEntry(row_key, "");
   for (std::size_t part = 0; part < rule.parts.size(); ++part) {
     const KeyScheme* const scheme = KeySchemeOf(rule.index->parts(static_cast<int>(part)));

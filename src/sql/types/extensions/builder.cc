@@ -53,8 +53,13 @@ ExtensionFunction& ExtensionBuilder::AddOperators(std::initializer_list<std::str
   return function;
 }
 
-void ExtensionBuilder::AddAggregate(std::string_view name, Oid transition) {
-  definition_.aggregates.push_back({.oid = next_++, .name = name, .transition = transition});
+void ExtensionBuilder::AddAggregate(std::string_view name, Oid transition, Oid final_function,
+                                    std::string_view initial) {
+  definition_.aggregates.push_back({.oid = next_++,
+                                    .name = name,
+                                    .transition = transition,
+                                    .final_function = final_function,
+                                    .initial = initial});
 }
 
 void ExtensionBuilder::AddCast(Oid source, Oid target, char context, Oid function) {

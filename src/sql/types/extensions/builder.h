@@ -46,7 +46,8 @@ class ExtensionBuilder {
   ExtensionFunction& AddOperators(std::initializer_list<std::string_view> signs,
                                   std::string_view name, std::vector<Oid> arguments, Oid result,
                                   Call call);
-  void AddAggregate(std::string_view name, Oid transition);
+  void AddAggregate(std::string_view name, Oid transition, Oid final_function = 0,
+                    std::string_view initial = {});
   void AddCast(Oid source, Oid target, char context, Oid function = 0);
 
   ExtensionDefinition Finish() && { return std::move(definition_); }

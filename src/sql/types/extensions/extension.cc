@@ -46,7 +46,7 @@ class ExtensionRegistry {
       : all_{BtreeGinExtension(), BtreeGistExtension(), CitextExtension(),
              HstoreExtension(),   LtreeExtension(),     StatStatementsExtension(),
              TrigramExtension(),  PgcryptoExtension(),  UnaccentExtension(),
-             UuidOsspExtension(), AmcheckExtension()} {
+             UuidOsspExtension(), AmcheckExtension(),   VectorExtension()} {
     std::ranges::sort(all_, {}, &ExtensionDefinition::name);
     for (const ExtensionDefinition& extension : all_) Add(extension);
   }
@@ -129,6 +129,10 @@ const TypeMethods* MethodsOfExtensionType(Oid type) {
       return &kLqueryMethods;
     case type_oid::kLtxtquery:
       return &kLtxtqueryMethods;
+    case type_oid::kVector:
+    case type_oid::kHalfvec:
+    case type_oid::kSparsevec:
+      return &kVectorMethods;
     default:
       return nullptr;
   }

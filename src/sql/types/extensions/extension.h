@@ -19,7 +19,7 @@ inline constexpr Oid kFirstExtensionMember = 14000, kLastExtensionMember = 16383
 inline constexpr Oid kCitextOids = 14000, kHstoreOids = 14200, kLtreeOids = 14400,
                      kPgcryptoOids = 14700, kTrigramOids = 14800, kUnaccentOids = 14900,
                      kStatStatementsOids = 14950, kBtreeGinOids = 15000, kBtreeGistOids = 15100,
-                     kAmcheckOids = 15400;
+                     kAmcheckOids = 15400, kVectorOids = 15500;
 
 constexpr bool IsExtensionMember(Oid object) {
   return object >= kFirstExtensionMember && object <= kLastExtensionMember;
@@ -29,6 +29,8 @@ constexpr bool IsExtensionMember(Oid object) {
 namespace type_oid {
 inline constexpr Oid kCitext = kCitextOids, kHstore = kHstoreOids, kLtree = kLtreeOids,
                      kLquery = kLtreeOids + 2, kLtxtquery = kLtreeOids + 4;
+inline constexpr Oid kVector = kVectorOids, kHalfvec = kVectorOids + 2,
+                     kSparsevec = kVectorOids + 4;
 }  // namespace type_oid
 
 struct ExtensionFunction {
@@ -56,11 +58,14 @@ struct ExtensionOperator {
   Oid function = 0;
 };
 
-/// An aggregate of one argument, whose state starts as the first value that is not NULL.
+/// An aggregate of one argument. Without `initial`, its state starts as the first value that is not
+/// NULL.
 struct ExtensionAggregate {
   Oid oid = 0;
   std::string_view name;
   Oid transition = 0;
+  Oid final_function = 0;  ///< 0: the state is the result
+  std::string_view initial{};
 };
 
 struct ExtensionCast {
@@ -114,6 +119,7 @@ ExtensionDefinition PgcryptoExtension();
 ExtensionDefinition StatStatementsExtension();
 ExtensionDefinition TrigramExtension();
 ExtensionDefinition UnaccentExtension();
+ExtensionDefinition VectorExtension();
 
 /// Sorted by name. plpgsql is not among them.
 std::span<const ExtensionDefinition> AvailableExtensions();

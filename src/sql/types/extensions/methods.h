@@ -11,5 +11,6 @@ extern const TypeMethods kHstoreMethods;
 extern const TypeMethods kLtreeMethods;
 extern const TypeMethods kLqueryMethods;
 extern const TypeMethods kLtxtqueryMethods;
+extern const TypeMethods kVectorMethods;
 
 }  // namespace coterie::sql

@@ -30,6 +30,8 @@ constexpr AccessMethod kAccessMethods[] = {
     {.oid = kGin, .name = "gin", .handler = 333, .is_multicolumn = true},
     {.oid = kSpgist, .name = "spgist", .handler = 334, .can_include = true, .can_exclude = true},
     {.oid = kBrin, .name = "brin", .handler = 335, .is_multicolumn = true},
+    {.oid = kIvfflat, .name = "ivfflat", .handler = 0},
+    {.oid = kHnsw, .name = "hnsw", .handler = 0},
 };
 
 }  // namespace
@@ -101,9 +103,10 @@ const OperatorClass* DefaultOperatorClass(Oid method, Oid type) {
 }
 
 std::vector<ExtensionObject> OperatorClassesOfExtension(Oid first_oid) {
-  constexpr Oid kBlocks[] = {kCitextOids,   kHstoreOids,    kLtreeOids,
-                             kPgcryptoOids, kTrigramOids,   kUnaccentOids,
-                             kBtreeGinOids, kBtreeGistOids, kBtreeGistOids + 100};
+  constexpr Oid kBlocks[] = {kCitextOids,   kHstoreOids,         kLtreeOids,
+                             kPgcryptoOids, kTrigramOids,        kUnaccentOids,
+                             kBtreeGinOids, kBtreeGistOids,      kBtreeGistOids + 100,
+                             kVectorOids,   kLastExtensionMember};
   const Oid end = *std::ranges::upper_bound(kBlocks, first_oid);
   std::vector<ExtensionObject> out;
   for (const OperatorClass& one : AllOperatorClasses()) {

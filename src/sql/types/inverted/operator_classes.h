@@ -16,6 +16,8 @@ struct KeyScheme;
 namespace method_oid {
 inline constexpr Oid kBtree = 403, kHash = 405, kGist = 783, kGin = 2742, kBrin = 3580,
                      kSpgist = 4000;
+/// Those of the extension `vector`, which have one implementation (vectors/README.md).
+inline constexpr Oid kIvfflat = kVectorOids + 6, kHnsw = kVectorOids + 7;
 }  // namespace method_oid
 
 /// A row of pg_am, and what its indexes can be declared with.
@@ -28,6 +30,9 @@ struct AccessMethod {
   bool can_exclude = false;  ///< it can back an exclusion constraint
   bool can_cluster = false;
 };
+inline bool IsVectorMethod(Oid method) {
+  return method == method_oid::kIvfflat || method == method_oid::kHnsw;
+}
 std::span<const AccessMethod> AllAccessMethods();
 /// Null: there is none.
 const AccessMethod* FindAccessMethod(Oid oid);

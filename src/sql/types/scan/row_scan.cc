@@ -12,6 +12,7 @@
 #include "sql/types/scan/bloom_filter.h"
 #include "sql/types/scan/scan_expression.h"
 #include "sql/types/scan/scan_page.h"
+#include "sql/types/vectors/nearest_rows.h"
 
 namespace coterie::sql {
 
@@ -44,6 +45,13 @@ class ProgramScan final : public RowScan {
     if (program_.has_fold()) {
       fold_ = RowFold::Open(program_.fold(), evaluator_);
       if (fold_ == nullptr || program_.keys()) return false;
+    }
+    if (program_.has_nearest()) {
+      const std::uint32_t column = program_.nearest().column();
+      if (fold_ != nullptr || std::cmp_greater_equal(column, program_.columns_size())) return false;
+      nearest_ =
+          NearestRows::Open(program_.nearest(), program_.columns(static_cast<int>(column)).type());
+      if (nearest_ == nullptr) return false;
     }
     Start(RoomUpTo(kFirstBatchRows), program_.keys());
     return true;
@@ -112,10 +120,22 @@ class ProgramScan final : public RowScan {
     const std::size_t columns = batch.columns();
     batch.Reach(rows, columns);
     keep_or_send_whole([&](std::size_t row) { return batch.HasReached(row, columns); });
+    if (nearest_ != nullptr) rows = KeepNearest(rows, buffer);
     evaluator_.Narrow(rows);
     if (fold_ != nullptr) fold_->Compute(rows);
     SendInOrder(rows);
     if (fold_ != nullptr) fold_->Accumulate();
+  }
+
+  Selection KeepNearest(Selection rows, SelectionBuffer& buffer) {
+    std::array<double, kScanBatchRowsMax> distances{};
+    for (const std::size_t row : rows) {
+      const std::string_view stored = evaluator_.batch().StoredOf(row, program_.nearest().column());
+      distances[row] = nearest_->Add(stored);
+      std::ignore = evaluator_.Charge(stored.size() / 4);
+    }
+    return SelectRows(rows, buffer,
+                      [&](std::size_t row) { return !nearest_->Excludes(distances[row]); });
   }
 
   void SendInOrder(Selection passed) {
@@ -182,6 +202,7 @@ class ProgramScan final : public RowScan {
   ScanEvaluator evaluator_;
   ScanExpression* filter_ = nullptr;
   std::unique_ptr<RowFold> fold_;
+  std::unique_ptr<NearestRows> nearest_;
   std::span<const std::string_view> stored_;  // the batch
   std::vector<std::size_t> whole_;            // its rows that the session has to test, ascending
   ScanPageHead head_;

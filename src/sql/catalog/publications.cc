@@ -1,0 +1,78 @@
+#include "sql/catalog/publications.h"
+
+#include <fmt/format.h>
+
+#include "sql/catalog/inheritance.h"
+
+namespace coterie::sql {
+
+ObjectPtr FindPublication(const Catalog& catalog, std::string_view name) {
+  return catalog.FindObject(ObjectKind::kPublication, kPgCatalog, name);
+}
+
+std::string PublicationMemberName(Oid publication, Oid table_or_schema) {
+  return fmt::format("{} {}", publication, table_or_schema);
+}
+
+ObjectPtr FindPublishedTable(const Catalog& catalog, Oid publication, Oid table) {
+  return catalog.FindObject(ObjectKind::kPublishedTable, kPgCatalog,
+                            PublicationMemberName(publication, table));
+}
+
+ObjectPtr FindPublishedSchema(const Catalog& catalog, Oid publication, Oid schema) {
+  return catalog.FindObject(ObjectKind::kPublishedSchema, schema,
+                            PublicationMemberName(publication, schema));
+}
+
+std::vector<ObjectPtr> PublicationMembersOf(const Catalog& catalog, Oid publication_or_table) {
+  std::vector<ObjectPtr> out;
+  for (const Oid entry : catalog.DependentsOf(publication_or_table)) {
+    ObjectPtr object = catalog.FindObject(entry);
+    if (object != nullptr && object->has_publication_member() &&
+        (object->part_of() == publication_or_table ||
+         object->publication_member().table() == publication_or_table)) {
+      out.push_back(std::move(object));
+    }
+  }
+  return out;
+}
+
+bool IsPublishable(const Table& table) {
+  return table.kind() == 'r' && !table.is_system() && !table.is_temporary() &&
+         !table.stored.unlogged();
+}
+
+std::optional<Published> PublishedAs(const Catalog& catalog, const catalog::Object& publication,
+                                     const TablePtr& table) {
+  if (!IsPublishable(*table)) return std::nullopt;
+  std::vector<TablePtr> path = PartitionAncestors(catalog, *table);
+  path.insert(path.begin(), table);
+  const bool via_root = publication.publication().via_root();
+  std::optional<Published> out;
+  for (int level = 0; const TablePtr& one : path) {
+    const bool whole =
+        publication.publication().all_tables() ||
+        FindPublishedSchema(catalog, publication.oid(), one->stored.schema()) != nullptr;
+    const ObjectPtr member =
+        whole ? nullptr : FindPublishedTable(catalog, publication.oid(), one->oid());
+    if (whole || member != nullptr) {
+      if (!via_root) return Published{.as = table, .member = level == 0 ? member : nullptr};
+      out = Published{.as = one, .member = member, .level = level};
+    }
+    ++level;
+  }
+  return out;
+}
+
+std::vector<Published> TablesOfPublication(const Catalog& catalog,
+                                           const catalog::Object& publication) {
+  std::vector<Published> out;
+  for (const auto& [oid, table] : catalog.tables()) {
+    if (table->is_partitioned() && !publication.publication().via_root()) continue;
+    std::optional<Published> published = PublishedAs(catalog, publication, table);
+    if (published && published->level == 0) out.push_back(std::move(*published));
+  }
+  return out;
+}
+
+}  // namespace coterie::sql

@@ -1,0 +1,41 @@
+#pragma once
+
+#include <optional>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "sql/catalog/catalog.h"
+
+// Publications, and the tables and schemas that are their members. Each is an Object. A member is
+// named after the OIDs that it connects, and a schema's member is stored in that schema.
+namespace coterie::sql {
+
+/// Null: there is none.
+ObjectPtr FindPublication(const Catalog& catalog, std::string_view name);
+
+/// Of the member that adds a table or a schema to a publication.
+std::string PublicationMemberName(Oid publication, Oid table_or_schema);
+/// Null: it is no member.
+ObjectPtr FindPublishedTable(const Catalog& catalog, Oid publication, Oid table);
+ObjectPtr FindPublishedSchema(const Catalog& catalog, Oid publication, Oid schema);
+/// The members that are `part_of` a publication, or that name a table.
+std::vector<ObjectPtr> PublicationMembersOf(const Catalog& catalog, Oid publication_or_table);
+
+/// Whether it is a permanent, logged table of a user.
+bool IsPublishable(const Table& table);
+
+/// How one publication publishes the rows of a table.
+struct Published {
+  TablePtr as;       ///< the table itself, or a partitioned table above it
+  ObjectPtr member;  ///< has the column list and the row filter; null: there are none
+  int level = 0;     ///< how far `as` is above the table
+};
+/// Nullopt: it does not publish them.
+std::optional<Published> PublishedAs(const Catalog& catalog, const catalog::Object& publication,
+                                     const TablePtr& table);
+/// The tables under whose names the publication sends changes. It walks all tables.
+std::vector<Published> TablesOfPublication(const Catalog& catalog,
+                                           const catalog::Object& publication);
+
+}  // namespace coterie::sql

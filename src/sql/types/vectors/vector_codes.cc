@@ -1,0 +1,95 @@
+#include "sql/types/vectors/vector_codes.h"
+
+#include <algorithm>
+#include <bit>
+#include <cmath>
+
+#include "base/coding.h"
+#include "sql/types/inverted/operator_classes.h"
+
+namespace coterie::sql {
+namespace {
+
+constexpr std::size_t kCodeHeadBytes = 2 * sizeof(float);
+
+}  // namespace
+
+std::optional<VectorMetric> MetricOfOperatorClass(Oid operator_class) {
+  const OperatorClass* const found =
+      operator_class >= kVectorOids ? FindOperatorClass(operator_class) : nullptr;
+  if (found == nullptr || !IsDenseVector(found->type)) return std::nullopt;
+  if (found->name.ends_with("_l2_ops")) return VectorMetric::kL2;
+  if (found->name.ends_with("_ip_ops")) return VectorMetric::kNegativeInnerProduct;
+  if (found->name.ends_with("_cosine_ops")) return VectorMetric::kCosine;
+  if (found->name.ends_with("_l1_ops")) return VectorMetric::kL1;
+  return std::nullopt;
+}
+
+std::vector<float> IndexedElementsOf(VectorMetric metric, Oid type, const Datum& value) {
+  if (value.is_null()) return {};
+  std::vector<float> elements = ElementsOf(RepresentationOf(type), value.text());
+  if (metric != VectorMetric::kCosine) return elements;
+  const std::span<const float> all(elements);
+  const float norm = std::sqrt(InnerProduct(all, all));
+  if (!std::isnormal(norm)) return {};
+  for (float& element : elements) element /= norm;
+  return elements;
+}
+
+std::string EncodeVectorCode(std::span<const float> elements) {
+  if (elements.empty()) return {};
+  const auto [low, high] = std::ranges::minmax(elements);
+  const auto step = static_cast<float>((double{high} - low) / 255);
+  const double scale = step > 0 ? 1.0 / step : 0;
+  std::string out;
+  PutFixed32(out, std::bit_cast<std::uint32_t>(low));
+  PutFixed32(out, std::bit_cast<std::uint32_t>(step));
+  out.resize(kCodeHeadBytes + elements.size());
+  for (char* next = &out[kCodeHeadBytes]; const double element : elements)
+    *next++ = static_cast<char>(static_cast<int>(std::min(((element - low) * scale) + 0.5, 255.0)));
+  return out;
+}
+
+float DecodeVectorCode(std::string_view code, std::vector<float>& out) {
+  out.resize(std::max(code.size(), kCodeHeadBytes) - kCodeHeadBytes);
+  if (out.empty()) return 0;
+  const auto step = std::bit_cast<float>(LoadFixed32(&code[sizeof(float)]));
+  Dequantize(code.substr(kCodeHeadBytes), std::bit_cast<float>(LoadFixed32(code.data())), step,
+             out.data());
+  return step;
+}
+
+// Rounding errors are uniform within a step, so their deviation is 0.29 steps. The bound allows
+// three and a half deviations.
+CodeScorer::CodeScorer(VectorMetric metric, std::vector<float> query)
+    : metric_(metric), query_(std::move(query)) {
+  const std::span<const float> all(query_);
+  if (metric == VectorMetric::kNegativeInnerProduct)
+    error_per_step_ = std::sqrt(InnerProduct(all, all));
+  if (metric == VectorMetric::kL1) error_per_step_ = std::sqrt(static_cast<double>(all.size()));
+}
+
+double CodeScorer::LowerBoundOf(std::string_view code) {
+  const float step = DecodeVectorCode(code, decoded_);
+  if (decoded_.empty()) return INFINITY;
+  if (decoded_.size() != query_.size()) return -INFINITY;
+  const std::span<const float> a(query_);
+  const std::span<const float> b(decoded_);
+  const bool is_cosine = metric_ == VectorMetric::kCosine;
+  const double estimate = VectorDistance(is_cosine ? VectorMetric::kL2 : metric_, a, b);
+  double bound = estimate - (step * error_per_step_);
+  // Between vectors of length 1, the cosine distance is half the square of the Euclidean one.
+  if (is_cosine) bound = bound > 0 ? bound * bound / 2 : 0;
+  return std::isnan(bound) ? -INFINITY : bound;
+}
+
+float CodeScorer::RankOf(std::span<const float> centroid) const {
+  if (centroid.size() != query_.size()) return 0;
+  const std::span<const float> query(query_);
+  const float rank = metric_ == VectorMetric::kNegativeInnerProduct
+                         ? -InnerProduct(query, centroid)
+                         : SquaredDistance(query, centroid);
+  return std::isnan(rank) ? 0 : rank;
+}
+
+}  // namespace coterie::sql
