@@ -96,8 +96,6 @@ def tools_work(here):
         lines = [stat.stdout.readline() for _ in range(6)]
         stat.terminate()
     claim("keys" in lines[1] and "M" in lines[-1], "redis-cli --stat", lines)
-    done = cli(here, "--rdb", "/dev/null")
-    claim(done.code != 0 and "SYNC" in done.out + done.err, "redis-cli --rdb is refused", done)
 
 
 @contextlib.contextmanager

@@ -2,7 +2,7 @@ coterie_library(coterie_door_redis
   SOURCES acl_command.cc acl_rules.cc channel_access.cc client_commands.cc cluster_subscribers.cc command_command.cc command_records.cc
           conditional_commands.cc config_command.cc connection.cc connection_commands.cc connection_output.cc connection_user.cc
           connection_input.cc connection_pipeline.cc coterie_commands.cc
-          help_command.cc in_transaction.cc info_command.cc lanes.cc migration.cc permissions.cc publish.cc redis_door.cc sentinel.cc
+          help_command.cc in_transaction.cc info_command.cc lanes.cc migration.cc permissions.cc publish.cc rdb_export.cc redis_door.cc sentinel.cc
           flush_all.cc new_databases.cc publish_sequence.cc server_commands.cc
           session_commands.cc tool_commands.cc
           cluster_commands.cc cluster_topology.cc slot_masters.cc

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "door/redis/door_state.h"
+#include "door/redis/rdb_export.h"
 #include "door/redis/version.h"
 #include "keyspace/redis_database.h"
 #include "model/redis/reply/text.h"
@@ -405,6 +406,9 @@ bool RunDoorCommand(DoorState& door, Connection& connection, Words words, Reply&
       if (!std::exchange(connection.monitors, true)) ++door.monitors;
       door.Recall();
       reply.Ok();
+      return true;
+    case CommandId::kReplconf:
+      RunReplconf(connection, words, reply);
       return true;
     case CommandId::kWait:
     case CommandId::kWaitaof:

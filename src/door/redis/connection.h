@@ -49,6 +49,16 @@ class Connection final : public net::StreamServer::Connection {
   /// Ends it after what is in the output is written.
   void CloseAfterReply() { closing_ = true; }
 
+  /// Writes a part of the reply of the command that is under way, and waits until the client has
+  /// taken it. False: the connection is closed.
+  runtime::Task<bool> SendAtOnce(std::string bytes);
+  /// What REPLCONF has said.
+  struct SyncOptions {
+    bool takes_mark = false;  ///< a file may end with a mark, instead of beginning with its size
+    bool only_file = false;
+    bool only_functions = false;
+  };
+  SyncOptions sync;
   /// Queues a message that no command asked for; a client that does not take its messages is
   /// disconnected at push_bytes_max.
   void Push(const runtime::SharedMessage& message);

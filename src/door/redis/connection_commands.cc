@@ -66,6 +66,7 @@ bool MayBeQueued(const Command& row, Words words) {
     case CommandId::kPunsubscribe:
     case CommandId::kSelect:
     case CommandId::kSsubscribe:
+    case CommandId::kSync:
     case CommandId::kSubscribe:
     case CommandId::kSunsubscribe:
     case CommandId::kUnsubscribe:
@@ -157,7 +158,9 @@ Executor* Connection::ExecutorOfDoor(const Command& row, Words words) {
   if (row.id == CommandId::kSelect) {
     return DatabaseToCreate(*door_.directory.map(), row, words) ? &door_.waiting : nullptr;
   }
-  if (row.id == CommandId::kInfo || row.id == CommandId::kConfig) RefreshKeyspace();
+  if (row.id == CommandId::kInfo || row.id == CommandId::kConfig || row.id == CommandId::kSync)
+    RefreshKeyspace();
+  if (row.id == CommandId::kSync) return &door_.waiting;
   if (row.id == CommandId::kInfo) {
     const bool counts = StartKeyCounts(door_, words);
     return counts || ReportsKeyspaceMemory(context_.keyspace, words) ? &door_.waiting : nullptr;

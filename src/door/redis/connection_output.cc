@@ -182,6 +182,18 @@ runtime::Task<void> Connection::SettleEarlier() {
   for (std::size_t& place : suspended_at_) place -= first;
 }
 
+runtime::Task<bool> Connection::SendAtOnce(std::string bytes) {
+  outbox_.own() += bytes;
+  AccountOutput();
+  const Instant deadline = door_.world.Now() + door_.options.limits.output_patience;
+  writers_.Spawn(Flush());
+  while ((writing_ || !outbox_.empty()) && !closing_) {
+    const bool taken = co_await written_.WaitUntil(deadline);
+    if (!taken) Close();
+  }
+  co_return !closing_;
+}
+
 runtime::Task<void> Connection::Flush() {
   while (writing_) co_await written_.Wait();
   while (!outbox_.empty()) {

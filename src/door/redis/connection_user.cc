@@ -227,6 +227,12 @@ bool ConnectionUser::MayWriteSome(std::string_view keyspace) {
   return rights->root() || rights->AllowsSome(access::kWrite, keyspace);
 }
 
+bool ConnectionUser::MayReadAll(std::string_view keyspace) {
+  if (!IsAsked()) return true;
+  const access::Rights* const rights = CurrentRights();
+  return rights != nullptr && (rights->root() || rights->AllowsAll(access::kRead, keyspace));
+}
+
 bool ConnectionUser::MayWriteAll(std::string_view keyspace) {
   if (!IsAsked()) return true;
   const access::Rights* const rights = CurrentRights();

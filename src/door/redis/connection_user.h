@@ -38,6 +38,7 @@ class ConnectionUser final : public Executor {
   /// Whether it may write any key of that keyspace, which need not exist.
   bool MayWriteSome(std::string_view keyspace);
   bool MayWriteAll(std::string_view keyspace);
+  bool MayReadAll(std::string_view keyspace);
   /// Why a command that was allowed when it began is not allowed now; "": it still is.
   std::string Recheck(const Command& command, Words words);
   /// Whether it may do anything with the keys of that keyspace at any rate, as far as it is known

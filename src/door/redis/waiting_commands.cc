@@ -8,6 +8,7 @@
 #include "door/redis/flush_all.h"
 #include "door/redis/info_command.h"
 #include "door/redis/new_databases.h"
+#include "door/redis/rdb_export.h"
 #include "keyspace/redis_database.h"
 #include "model/redis/commands/cache_settings.h"
 #include "model/redis/commands/notifications.h"
@@ -86,6 +87,8 @@ Task<std::string> WaitingCommands::Run(Context context, OwnedWords words) {
     reply = co_await CountCopies(std::move(context), std::move(words));
   } else if (id == CommandId::kFlushall) {
     reply = co_await FlushDatabases(&door_, std::move(context), std::move(words));
+  } else if (id == CommandId::kSync) {
+    reply = co_await SendRdbFile(&door_, std::move(context));
   } else if (id == CommandId::kInfo) {
     reply = co_await RunInfoAfterCounting(&door_, std::move(context), std::move(words));
   } else if (id == CommandId::kDebug) {

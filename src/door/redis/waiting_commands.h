@@ -11,7 +11,7 @@ struct DoorState;
 
 /// Commands of the connection that wait all the same: CONFIG where it concerns the settings of a
 /// keyspace and not of a node, DEBUG SLEEP, WAIT where somebody leads who knows how far each copy
-/// is, INFO while keys and memory are counted, and commands that create a database.
+/// is, INFO while keys and memory are counted, SYNC, and commands that create a database.
 class WaitingCommands final : public Executor {
  public:
   explicit WaitingCommands(DoorState& door) : door_(door) {}

@@ -5,7 +5,7 @@ coterie_library(coterie_node_redis
           other_reactor.cc expiry.cc expiry_passes.cc key_conversion_job.cc key_reservations.cc keyspace_jobs.cc
           pipeline.cc pipeline_reads.cc pipeline_routing.cc
           shards/across_shards.cc followed_keyspace.cc shards/leader_balance.cc shards/shard_routing.cc
-          job_commands.cc log_prewriter.cc request_memory.cc
+          job_commands.cc log_prewriter.cc request_memory.cc snapshot_exports.cc
           cache/access_reports.cc cache/cache.cc cache/deadline_expiry.cc cache/eviction.cc cache/memory_use.cc cache/victim_picker.cc
   DEPS coterie_model_redis_commands coterie_node_route fmt::fmt)
 

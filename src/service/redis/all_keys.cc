@@ -161,6 +161,23 @@ Task<std::string> RaftJobs::AllKeys(std::optional<std::string> pattern, int prot
   co_return std::move(found.encoded);
 }
 
+Task<std::string> RaftJobs::Export(ExportPage page, Instant deadline, RequestAccount account) {
+  const Error absent{ErrorCode::kNotReplica, Outcome::kNotApplied,
+                     "the keyspace has no replica here"};
+  if (page.number == 0) {
+    if (keyspace_() == nullptr) co_return Encoded(absent, 2);
+    Status begun = co_await keyspace_()->replica().ReadBarrier(deadline);
+    if (keyspace_() == nullptr) co_return Encoded(absent, 2);
+    if (begun) begun = exports_.Begin(page.id, keyspace_()->store(), surroundings());
+    if (!begun) co_return Encoded(begun.error(), 2);
+  }
+  const Result<std::string> records = co_await exports_.Read(page, deadline, std::move(account));
+  if (!records) co_return Encoded(records.error(), 2);
+  std::string out;
+  Reply(out).Bulk(*records);
+  co_return out;
+}
+
 Task<void> RaftJobs::CompactHistory() {
   node::KvKeyspace* keyspace = keyspace_();
   if (keyspace == nullptr || large_running_) co_return;

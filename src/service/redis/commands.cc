@@ -356,6 +356,9 @@ Task<std::string> OrderedCommands::State::RunOnRaft(Context context, OwnedWords 
     reply = co_await Jobs(context).Follow(*since, until, context.deadline);
     co_return reply;
   }
+  if (const auto page = ordered::DecodeExportPage(context.operation);
+      page && id == CommandId::kDbsize)
+    co_return co_await Jobs(context).Export(*page, context.deadline, context.memory);
   if (id == CommandId::kKeys || id == CommandId::kDbsize) {
     reply = co_await ScanAllKeys(Jobs(context), context, words);
     NoteHere(context);

@@ -35,6 +35,7 @@
 #include "service/redis/history.h"
 #include "service/redis/key_reservations.h"
 #include "service/redis/pipeline.h"
+#include "service/redis/snapshot_exports.h"
 #include "service/redis/waiting.h"
 
 namespace coterie::redis::ordered {
@@ -223,6 +224,8 @@ class RaftJobs {
   /// KEYS, or DBSIZE if there is no pattern, at one revision and in short turns.
   runtime::Task<std::string> AllKeys(std::optional<std::string> pattern, int protocol,
                                      Instant deadline, RequestAccount account);
+  /// The records of an RDB file as a bulk string, which is empty after the last of them.
+  runtime::Task<std::string> Export(ExportPage page, Instant deadline, RequestAccount account);
   /// Scans in short turns, and not at one revision.
   runtime::Task<Result<ExpiringKeys>> CountExpiring(Instant deadline);
   /// WATCH.
@@ -439,6 +442,7 @@ class RaftJobs {
   Cursors& cursors_;
   Scripting& scripting_;
   const std::function<node::KvKeyspace*()> keyspace_;
+  SnapshotExports exports_{world_};
   ShardId log_;
   std::uint64_t log_map_version_ = 0;  // of the first map in which the name had `log_`
   HistoryPolicy history_;

@@ -35,7 +35,7 @@ COT_COMMAND(kMemory, "memory", -2, 0, 0, 0, 0, "server", kDoor | kOrdered, kPlai
 COT_COMMAND(kModule, "module", -2, 0, 0, 0, 0, "server", kDoor, kPlain)
 COT_COMMAND(kMonitor, "monitor", 1, kAdmin | kNoScript, 0, 0, 0, "server", kDoor, kPlain)
 COT_COMMAND(kPsync, "psync", -3, kAdmin | kNoScript, 0, 0, 0, "server", kNobody, kRedisOnly)
-COT_COMMAND(kReplconf, "replconf", -1, kAdmin | kNoScript, 0, 0, 0, "server", kNobody, kRedisOnly)
+COT_COMMAND(kReplconf, "replconf", -1, kAdmin | kNoScript, 0, 0, 0, "server", kDoor, kPlain)
 COT_COMMAND(kReplicaof, "replicaof", 3, kAdmin | kNoScript, 0, 0, 0, "server", kNobody, kRedisOnly)
 COT_COMMAND(kRestoreAsking, "restore-asking", -4, kWrite | kOom, 1, 1, 1, "server", kKv,
             kSerialized)
@@ -45,7 +45,7 @@ COT_COMMAND(kShutdown, "shutdown", -1, kAdmin | kNoScript, 0, 0, 0, "server", kN
 COT_COMMAND(kSlaveof, "slaveof", 3, kAdmin | kNoScript, 0, 0, 0, "server", kNobody, kRedisOnly)
 COT_COMMAND(kSlowlog, "slowlog", -2, 0, 0, 0, 0, "server", kDoor, kPlain)
 COT_COMMAND(kSwapdb, "swapdb", 3, kWrite | kFast, 0, 0, 0, "server", kNobody, kPromises)
-COT_COMMAND(kSync, "sync", 1, kAdmin | kNoScript, 0, 0, 0, "server", kNobody, kRedisOnly)
+COT_COMMAND(kSync, "sync", 1, kAdmin | kNoScript, 0, 0, 0, "server", kDoor, kPlain)
 COT_COMMAND(kTime, "time", 1, kFast, 0, 0, 0, "server", kDoor, kPlain)
 COT_COMMAND(kTrimslots, "trimslots", -5, kWrite, 0, 0, 0, "server", kNobody, kRedisOnly)
 
