@@ -133,9 +133,10 @@ int Import(ImportOptions options) {
 }  // namespace
 
 void AddImport(Command& app, Run& run) {
-  Command* command = app.AddSubcommand("import", "Import data from etcd or Redis.");
+  Command* command = app.AddSubcommand("import", "Import data from PostgreSQL, Redis or etcd.");
   command->RequireSubcommand();
   AddImportEtcd(*command, run);
+  AddImportPostgres(*command, run);
   Command* redis = command->AddSubcommand(
       "redis", "Import an RDB file or a running server of Redis 6 to 8 or Valkey.");
   const auto options = std::make_shared<ImportOptions>();

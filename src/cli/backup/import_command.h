@@ -6,5 +6,6 @@ namespace coterie::cli {
 
 /// `coterie import etcd-snapshot`: import_etcd.cc.
 void AddImportEtcd(Command& parent, Run& run);
+void AddImportPostgres(Command& parent, Run& run);
 
 }  // namespace coterie::cli

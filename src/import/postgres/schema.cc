@@ -1,0 +1,225 @@
+#include "import/postgres/schema.h"
+
+#include <fcntl.h>
+#include <fmt/format.h>
+#include <spawn.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+#include <algorithm>
+#include <array>
+#include <cstring>
+
+#include "base/text.h"
+
+namespace coterie::cli::postgres {
+namespace {
+
+/// A row for each column. The key is the replica identity's index, or with FULL the primary key.
+constexpr const char* kColumnsOfTables = R"(
+SELECT c.oid, format('%I.%I', n.nspname, c.relname), a.attname, format_type(a.atttypid, a.atttypmod),
+       a.attnum = ANY ((i.indkey::int2[])[0:i.indnkeyatts - 1]),
+       c.relreplident = 'f' OR i.indrelid IS NOT NULL, c.relpersistence = 'u'
+FROM pg_class c JOIN pg_namespace n ON n.oid = c.relnamespace
+LEFT JOIN pg_index i ON i.indrelid = c.oid AND i.indimmediate AND i.indisvalid
+  AND CASE c.relreplident WHEN 'i' THEN i.indisreplident WHEN 'n' THEN false ELSE i.indisprimary END
+LEFT JOIN pg_attribute a
+  ON a.attrelid = c.oid AND a.attnum > 0 AND NOT a.attisdropped AND a.attgenerated = ''
+WHERE c.relkind = 'r' AND c.relpersistence <> 't' AND n.nspname NOT IN ('pg_catalog', 'information_schema')
+  AND NOT EXISTS (SELECT FROM pg_depend d
+                  WHERE d.classid = 'pg_class'::regclass AND d.objid = c.oid AND d.deptype = 'e')
+ORDER BY c.oid, a.attnum)";
+
+/// Takes the password out of the URL, since other users can see a program's arguments.
+std::pair<std::string, std::string> SplitPassword(const std::string& url) {
+  const std::unique_ptr<PQconninfoOption, decltype(&PQconninfoFree)> options(
+      PQconninfoParse(url.c_str(), nullptr), PQconninfoFree);
+  if (options == nullptr) return {url, ""};  // the name of a database
+  std::string rest;
+  std::string password;
+  for (const PQconninfoOption* one = options.get(); one->keyword != nullptr; ++one) {
+    if (one->val == nullptr) continue;
+    if (std::string_view(one->keyword) == "password") {
+      password = one->val;
+      continue;
+    }
+    rest += fmt::format("{}='", one->keyword);
+    for (const char c : std::string_view(one->val)) {
+      if (c == '\'' || c == '\\') rest += '\\';
+      rest += c;
+    }
+    rest += "' ";
+  }
+  return {rest, password};
+}
+
+/// Its errors go to this program's standard error.
+PgResult<std::string> OutputOfProgram(std::vector<std::string> words, const std::string& password) {
+  std::vector<std::string> variables;
+  if (!password.empty()) variables.push_back("PGPASSWORD=" + password);
+  for (char** one = environ; *one != nullptr; ++one) variables.emplace_back(*one);
+  const auto pointers = [](std::vector<std::string>& texts) {
+    std::vector<char*> out(texts.size() + 1);
+    std::ranges::transform(texts, out.begin(), [](std::string& text) { return text.data(); });
+    return out;
+  };
+  std::array<int, 2> ends{};
+  if (pipe2(ends.data(), O_CLOEXEC) != 0) return Stop("cannot create a pipe");
+  posix_spawn_file_actions_t actions;
+  posix_spawn_file_actions_init(&actions);
+  posix_spawn_file_actions_adddup2(&actions, ends[1], STDOUT_FILENO);
+  pid_t child = 0;
+  const int error = posix_spawnp(&child, words[0].c_str(), &actions, nullptr,
+                                 pointers(words).data(), pointers(variables).data());
+  posix_spawn_file_actions_destroy(&actions);
+  close(ends[1]);
+  std::string out;
+  std::array<char, 1U << 16> buffer{};
+  for (ssize_t size = 0; (size = read(ends[0], buffer.data(), buffer.size())) > 0;)
+    out.append(buffer.data(), static_cast<std::size_t>(size));
+  close(ends[0]);
+  if (error != 0) {
+    return Stop(
+        fmt::format("cannot run {}: {}. Install PostgreSQL's client programs, or name the "
+                    "program with --pg-dump.",
+                    words[0], std::generic_category().message(error)));
+  }
+  int status = -1;
+  waitpid(child, &status, 0);
+  if (status != 0) return Stop(fmt::format("{} has failed; see its message above", words[0]));
+  return out;
+}
+
+/// The value of a field in the comment before an object: "Name: film; Type: TABLE; Schema: public".
+std::string_view FieldOfHeading(std::string_view heading, std::string_view field,
+                                std::string_view next) {
+  const std::size_t begin =
+      std::min(heading.find(field), heading.size() - field.size()) + field.size();
+  return heading.substr(begin, heading.rfind(next) - begin);
+}
+
+void AddDefinitions(std::string_view dump, Definition::Stage stage, std::vector<Definition>& out) {
+  constexpr std::string_view kHeading = "\n--\n-- Name: ";
+  dump = dump.substr(0, dump.rfind("\n--\n-- PostgreSQL database dump complete"));
+  for (std::size_t at = dump.find(kHeading); at != std::string_view::npos;) {
+    const std::size_t body = dump.find("\n--\n", at + kHeading.size());
+    const std::string_view heading = dump.substr(at, body - at);
+    at = dump.find(kHeading, body + 1);
+    const std::string_view type = FieldOfHeading(heading, "; Type: ", "; Schema: ");
+    const std::string_view schema = FieldOfHeading(heading, "; Schema: ", "; Owner: ");
+    Definition one{.name = fmt::format("{} {}{}{}", type, schema == "-" ? "" : schema,
+                                       schema == "-" ? "" : ".",
+                                       FieldOfHeading(heading, "-- Name: ", "; Type: ")),
+                   .sql = std::string(dump.substr(std::min(body, dump.size()), at - body)),
+                   .stage = stage};
+    // Rows are stored under their primary key, so adding one later would write them all again.
+    if (type == "CONSTRAINT" && one.sql.contains(" PRIMARY KEY ("))
+      one.stage = Definition::Stage::kBeforeRows;
+    const bool is_of_constraint = type == "COMMENT" && heading.contains("Name: CONSTRAINT ");
+    if (stage != Definition::Stage::kBeforeRows && (type == "FK CONSTRAINT" || is_of_constraint))
+      one.stage = Definition::Stage::kWhenConsistent;
+    out.push_back(std::move(one));
+  }
+}
+
+PgStatus AddObstaclesToFollowing(PgConnection& source, std::vector<std::string>& out) {
+  COT_ASSIGN(const auto server,
+             source.Query("SELECT current_setting('wal_level'), pg_is_in_recovery(), "
+                          "(SELECT count(*) + 2 FROM pg_replication_slots) <= "
+                          "current_setting('max_replication_slots')::int"));
+  if (server[0][0] != "logical")
+    out.emplace_back("the source needs wal_level = logical, which takes a restart");
+  if (server[0][1] == "t") out.emplace_back("the source is a standby; import from its primary");
+  if (server[0][2] != "t") out.emplace_back("the source needs two free replication slots");
+  COT_ASSIGN(const std::vector<SourceTable> tables, ListTables(source));
+  for (const SourceTable& table : tables) {
+    if (table.has_identity || table.unlogged) continue;
+    out.push_back(
+        fmt::format("TABLE {0}: it has no primary key, so the source would refuse its "
+                    "updates once it is published. Run there: ALTER TABLE {0} REPLICA "
+                    "IDENTITY FULL",
+                    table.name));
+  }
+  return {};
+}
+
+}  // namespace
+
+std::string SourceTable::ColumnList() const {
+  std::string out;
+  for (const std::string& column : columns) out += (out.empty() ? "" : ", ") + QuoteName(column);
+  return out;
+}
+
+PgResult<std::vector<SourceTable>> ListTables(PgConnection& source) {
+  COT_ASSIGN(const auto rows, source.Query(kColumnsOfTables));
+  std::vector<SourceTable> out;
+  for (const std::vector<std::string>& row : rows) {
+    const auto oid = static_cast<std::uint32_t>(text::ParseUnsigned(row[0]).value_or(0));
+    if (out.empty() || out.back().oid != oid) {
+      out.push_back(
+          {.oid = oid, .name = row[1], .has_identity = row[5] == "t", .unlogged = row[6] == "t"});
+    }
+    if (row[2].empty()) continue;
+    out.back().columns.push_back(row[2]);
+    out.back().types.push_back(row[3]);
+    if (row[4] == "t") out.back().key.push_back(row[2]);
+  }
+  return out;
+}
+
+PgResult<std::vector<Definition>> DumpSchema(const DumpOptions& options) {
+  const auto split = SplitPassword(options.url);
+  std::vector<Definition> all;
+  for (const auto stage : {Definition::Stage::kBeforeRows, Definition::Stage::kAfterRows}) {
+    std::vector<std::string> words{
+        options.program,
+        "--schema-only",
+        "--encoding=UTF8",
+        "--no-password",
+        "--no-publications",
+        "--no-subscriptions",
+        "--no-tablespaces",
+        "--dbname=" + split.first,
+        stage == Definition::Stage::kBeforeRows ? "--section=pre-data" : "--section=post-data"};
+    if (!options.privileges) words.insert(words.end(), {"--no-owner", "--no-privileges"});
+    COT_ASSIGN(const std::string dump, OutputOfProgram(std::move(words), split.second));
+    AddDefinitions(dump, stage, all);
+  }
+  std::vector<Definition> ordered;
+  for (const auto stage : {Definition::Stage::kBeforeRows, Definition::Stage::kAfterRows,
+                           Definition::Stage::kWhenConsistent}) {
+    std::ranges::copy_if(all, std::back_inserter(ordered),
+                         [stage](const Definition& one) { return one.stage == stage; });
+  }
+  return ordered;
+}
+
+PgResult<std::vector<std::string>> FindObstacles(PgConnection& source, PgConnection& target,
+                                                 const std::vector<Definition>& definitions,
+                                                 bool follows) {
+  std::vector<std::string> out;
+  if (follows) COT_TRY(AddObstaclesToFollowing(source, out));
+  COT_ASSIGN(const auto objects, source.Query("SELECT count(*) FROM pg_largeobject_metadata"));
+  if (objects[0][0] != "0")
+    out.push_back(fmt::format("{} large objects: convert them to bytea", objects[0][0]));
+  COT_ASSIGN(const std::vector<SourceTable> tables, ListTables(source));
+  for (const SourceTable& table : tables) {
+    const auto read = source.Query(fmt::format("SELECT * FROM ONLY {} LIMIT 0", table.name));
+    if (!read && read.error().is_transient) return std::unexpected(read.error());
+    if (!read) out.push_back(fmt::format("TABLE {}: {}", table.name, read.error().message));
+  }
+  COT_TRY(target.Execute(std::string("BEGIN; ") + kDefinitionSettings));
+  for (const Definition& one : definitions) {
+    const auto ran = target.Execute("SAVEPOINT one; " + one.sql + "\n; RELEASE one");
+    if (ran) continue;
+    if (ran.error().is_transient) return std::unexpected(ran.error());
+    const std::string& message = ran.error().message;
+    out.push_back(one.name + message.substr(message.find(':')));
+    COT_TRY(target.Execute("ROLLBACK TO one; RELEASE one"));
+  }
+  COT_TRY(target.Execute("ROLLBACK"));
+  return out;
+}
+
+}  // namespace coterie::cli::postgres
