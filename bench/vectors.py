@@ -33,7 +33,7 @@ class Pgvector(Postgres):
     name = "pgvector"
 
     def run(self, program: str, *words: str) -> None:
-        super().run(PACKAGES / "conda/env/bin" / program, *words)  # type: ignore[no-untyped-call]
+        super().run(PACKAGES / "conda/env/bin" / program, *words)
 
 
 class Vectors:
@@ -43,7 +43,8 @@ class Vectors:
         random = importlib.import_module("numpy").random.default_rng(seed)
         centers = random.standard_normal((options.clusters, options.dimensions), "f4")
         self.rows, self.queries = (
-            centers[random.integers(options.clusters, size=count)] + options.spread * random.standard_normal((count, options.dimensions), "f4")
+            centers[random.integers(options.clusters, size=count)]
+            + options.spread * random.standard_normal((count, options.dimensions), "f4")
             for count in (options.rows, options.queries))
 
     def copy(self, cursor: Any, table: str) -> None:
@@ -60,7 +61,8 @@ class Vectors:
 
 
 def search(cursor: Any, vectors: Vectors, step: int) -> str:
-    cursor.execute(f"DEALLOCATE ALL; PREPARE near (vector) AS SELECT id FROM item {'WHERE kind = 0' * (step > 1)} ORDER BY v <-> $1 LIMIT 10")
+    where = "WHERE kind = 0" if step > 1 else ""
+    cursor.execute(f"DEALLOCATE ALL; PREPARE near (vector) AS SELECT id FROM item {where} ORDER BY v <-> $1 LIMIT 10")
     texts = [f"EXECUTE near ('[{','.join(query.astype(str))}]')" for query in vectors.queries]
     expected = vectors.nearest(step)
     for width in WIDTHS:
@@ -90,7 +92,7 @@ def timed(cursor: Any, *statements: str) -> str:
 
 
 def measure(system: Postgres | OneNode, options: argparse.Namespace, _directory: Path) -> Lines:
-    wait_until_ready(system)  # type: ignore[no-untyped-call]
+    wait_until_ready(system)
     settle(system)  # by then, a new cluster has the newest format version
     connection = psycopg2.connect(host=system.host, user="postgres", dbname="postgres")
     connection.autocommit = True
@@ -110,7 +112,8 @@ def measure(system: Postgres | OneNode, options: argparse.Namespace, _directory:
         vectors = Vectors(options, 2)
         cursor.execute("CREATE TABLE other (LIKE item, PRIMARY KEY (id))")
         vectors.copy(cursor, "other")
-        updates = [f"UPDATE item SET v = o.v FROM other o WHERE o.id = item.id AND o.id BETWEEN {n} AND {n + 999}" for n in range(0, options.rows, 1000)]
+        updates = [f"UPDATE item SET v = o.v FROM other o WHERE o.id = item.id AND o.id BETWEEN {n} AND {n + 999}"
+                   for n in range(0, options.rows, 1000)]
         lines["replacing every row"] = timed(cursor, *updates, "DROP TABLE other", "VACUUM item")
         settle(system)
         lines["a query after that"] = search(cursor, vectors, 1)
@@ -120,7 +123,7 @@ def measure(system: Postgres | OneNode, options: argparse.Namespace, _directory:
 
 
 def main() -> None:
-    parser = arguments()  # type: ignore[no-untyped-call]
+    parser = arguments()
     parser.set_defaults(rounds=1)
     for name, default in (("rows", 100_000), ("dimensions", 384), ("clusters", 1000), ("spread", 0.5), ("queries", 200)):
         parser.add_argument(f"--{name}", type=type(default), default=default)
@@ -129,7 +132,8 @@ def main() -> None:
     subprocess.run([sys.executable, ROOT / "test/redis_software/packages.py", PACKAGES, ROOT / "test/protocols/postgres/pgvector_peer"],
                    check=True, stdout=sys.stderr)
     sys.path.append(str(PACKAGES / "python/lib"))
-    rounds = in_turns([kind for kind in (Pgvector, OneNode) if options.only in (None, kind.name)], measure, options)  # type: ignore[no-untyped-call]
+    rounds = in_turns([kind for kind in (Pgvector, OneNode) if options.only in (None, kind.name)], measure,
+                      options)
     print("| figure | pgvector | Coterie |\n|---|---|---|")
     for theirs, ours in zip(*(rounds.get(kind.name, [{}] * options.rounds) for kind in (Pgvector, OneNode)), strict=True):
         for name in ours or theirs:

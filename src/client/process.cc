@@ -6,6 +6,7 @@
 #include <netdb.h>
 #include <netinet/in.h>
 #include <signal.h>
+#include <spawn.h>
 #include <sys/file.h>
 #include <sys/prctl.h>
 #include <sys/socket.h>
@@ -14,12 +15,14 @@
 #include <unistd.h>
 
 #include <algorithm>
+#include <array>
 #include <cerrno>
 #include <cstdlib>
 #include <cstring>
 #include <filesystem>
 #include <fstream>
 #include <sstream>
+#include <thread>
 
 #include "base/assert.h"
 #include "base/text.h"
@@ -129,6 +132,47 @@ Result<Process> Launch(const LaunchSpec& spec) {
   if (pid < 0) return Fail(ErrorCode::kIo, SystemError("starting", spec.executable));
   const std::optional<StatLine> stat = ReadStat(pid);  // our unreaped child: /proc has it
   return Process{.pid = pid, .start_ticks = stat ? stat->start_ticks : 0};
+}
+
+Result<std::string> OutputOfProgram(std::vector<std::string> words,
+                                    std::vector<std::string> variables) {
+  for (char** one = environ; *one != nullptr; ++one) variables.emplace_back(*one);
+  const auto pointers = [](std::vector<std::string>& texts) {
+    std::vector<char*> out(texts.size() + 1);
+    std::ranges::transform(texts, out.begin(), [](std::string& text) { return text.data(); });
+    return out;
+  };
+  std::array<int, 2> ends{};
+  if (pipe2(ends.data(), O_CLOEXEC) != 0)
+    return Fail(ErrorCode::kIo, SystemError("creating a pipe for", words[0]));
+  posix_spawn_file_actions_t actions;
+  posix_spawn_file_actions_init(&actions);
+  posix_spawn_file_actions_adddup2(&actions, ends[1], STDOUT_FILENO);
+  pid_t child = 0;
+  const int error = posix_spawnp(&child, words[0].c_str(), &actions, nullptr,
+                                 pointers(words).data(), pointers(variables).data());
+  posix_spawn_file_actions_destroy(&actions);
+  close(ends[1]);
+  std::string out;
+  std::array<char, 1U << 16> buffer{};
+  ssize_t size = 0;
+  while ((size = TEMP_FAILURE_RETRY(read(ends[0], buffer.data(), buffer.size()))) > 0)
+    out.append(buffer.data(), static_cast<std::size_t>(size));
+  close(ends[0]);
+  if (error != 0) {
+    errno = error;
+    return Fail(ErrorCode::kNotFound, SystemError("starting", words[0]));
+  }
+  int status = -1;
+  TEMP_FAILURE_RETRY(waitpid(child, &status, 0));
+  if (status != 0 || size < 0)
+    return Fail(ErrorCode::kIo, fmt::format("{} has failed; see its message above", words[0]));
+  return out;
+}
+
+void RunInParallel(const std::function<void()>& first, const std::function<void()>& second) {
+  const std::jthread other(first);
+  second();
 }
 
 ProcessState StateOf(Process process) {

@@ -1,6 +1,7 @@
 #pragma once
 
 #include <cstdint>
+#include <functional>
 #include <memory>
 #include <optional>
 #include <string>
@@ -40,6 +41,15 @@ std::string SelfExecutable();
 std::optional<std::string> FindProgram(const std::string& name);
 /// Starts a program in a session of its own, with stdin from /dev/null. Error kIo.
 Result<Process> Launch(const LaunchSpec& spec);
+
+/// Runs a program on PATH to its end, and returns its standard output. Its errors go to our stderr.
+/// `variables` ("NAME=value") are added to its environment. Errors: kNotFound if it cannot be
+/// started, kIo if it fails.
+Result<std::string> OutputOfProgram(std::vector<std::string> words,
+                                    std::vector<std::string> variables);
+
+/// Runs two blocking calls at the same time, and waits for both.
+void RunInParallel(const std::function<void()>& first, const std::function<void()>& second);
 
 /// Ended, also if nobody has waited for it yet, or replaced by another process: kGone.
 ProcessState StateOf(Process process);

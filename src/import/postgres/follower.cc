@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 
 #include "base/coding.h"
+#include "client/process.h"
 
 namespace coterie::cli::postgres {
 
@@ -58,9 +59,9 @@ PgStatus Follower::Start() {
 
 PgStatus Follower::Advance(std::uint64_t until) {
   constexpr int kWaitMs = 100;
-  const Clock::time_point end = Clock::now() + std::chrono::seconds(1);
+  const Instant end = MonotonicNow() + 1s;
   COT_TRY(SendStatus(/*wants_reply=*/true));
-  while (commit_ != 0 || (received_ < until && Clock::now() < end)) {
+  while (commit_ != 0 || (received_ < until && MonotonicNow() < end)) {
     COT_ASSIGN(const std::optional<std::string_view> data, stream_.GetData(kWaitMs));
     if (!data) {
       return std::unexpected(

@@ -1,6 +1,5 @@
 #pragma once
 
-#include <chrono>
 #include <cstdint>
 #include <map>
 #include <memory>
@@ -33,8 +32,6 @@ class Follower {
   double lag_seconds() const { return lag_seconds_; }
 
  private:
-  using Clock = std::chrono::steady_clock;
-
   PgStatus Take(std::string_view data);
   PgStatus TakeRelation(MessageReader& message);
   PgStatus TakeChange(char kind, MessageReader& message);

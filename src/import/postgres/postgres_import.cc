@@ -3,11 +3,10 @@
 #include <fmt/format.h>
 
 #include <algorithm>
-#include <chrono>
 #include <map>
-#include <thread>
 
 #include "base/coding.h"
+#include "client/process.h"
 #include "import/postgres/follower.h"
 #include "import/postgres/table_rows.h"
 #include "security/scram.h"
@@ -17,7 +16,6 @@ namespace postgres {
 namespace {
 
 using Mode = PostgresImportSpec::Mode;
-using ImportClock = std::chrono::steady_clock;
 
 void ReportStep(const std::string& line) { fmt::print(stderr, "{}\n", line); }
 void ReportDefinition(const std::string& name) { ReportStep("creating " + name); }
@@ -30,11 +28,11 @@ struct ImportRun {
   bool has_connected = false;
   bool has_state = false;
   bool has_created_database = false;
-  ImportClock::time_point reported_at = ImportClock::now();
+  Instant reported_at = MonotonicNow();
 
   bool IsReportDue() {
-    if (ImportClock::now() - reported_at < std::chrono::seconds(2)) return false;
-    reported_at = ImportClock::now();
+    if (MonotonicNow() - reported_at < 2s) return false;
+    reported_at = MonotonicNow();
     return true;
   }
 };
@@ -207,7 +205,7 @@ class ImportAttempt {
       COT_ASSIGN(const auto ended,
                  source_.Query("SELECT pg_terminate_backend(active_pid) " + readers));
       if (ended.empty()) break;
-      std::this_thread::sleep_for(std::chrono::milliseconds(20));
+      SleepFor(20ms);
     }
     return {};
   }
@@ -384,24 +382,22 @@ PgStatus RunAttempt(ImportRun& run) {
 }  // namespace postgres
 
 PostgresImportResult ImportPostgres(const PostgresImportSpec& spec) {
-  using namespace std::chrono_literals;
-  using postgres::ImportClock;
   postgres::ImportRun run{.spec = &spec};
-  for (ImportClock::time_point failing_since = ImportClock::now();;) {
-    const ImportClock::time_point began = ImportClock::now();
+  for (Instant failing_since = MonotonicNow();;) {
+    const Instant began = MonotonicNow();
     run.result.details.clear();
     const postgres::PgStatus done = postgres::RunAttempt(run);
     if (done) return run.result;
-    if (ImportClock::now() - began > 1min) failing_since = ImportClock::now();
+    if (MonotonicNow() - began > 60s) failing_since = MonotonicNow();
     const bool goes_on = spec.mode == postgres::Mode::kFollow
                              ? !spec.stops()
-                             : ImportClock::now() - failing_since < 5min;
+                             : MonotonicNow() - failing_since < 300s;
     if (!done.error().is_transient || !run.has_connected || !goes_on) {
       run.result.failure = done.error().message;
       return run.result;
     }
     postgres::ReportStep("retrying: " + done.error().message);
-    std::this_thread::sleep_for(500ms);
+    SleepFor(500ms);
   }
 }
 

@@ -1,23 +1,19 @@
 #include "import/postgres/schema.h"
 
-#include <fcntl.h>
 #include <fmt/format.h>
-#include <spawn.h>
-#include <sys/wait.h>
-#include <unistd.h>
 
 #include <algorithm>
-#include <array>
-#include <cstring>
 
 #include "base/text.h"
+#include "client/process.h"
 
 namespace coterie::cli::postgres {
 namespace {
 
 /// A row for each column. The key is the replica identity's index, or with FULL the primary key.
 constexpr const char* kColumnsOfTables = R"(
-SELECT c.oid, format('%I.%I', n.nspname, c.relname), a.attname, format_type(a.atttypid, a.atttypmod),
+SELECT c.oid, format('%I.%I', n.nspname, c.relname), a.attname,
+       format_type(a.atttypid, a.atttypmod),
        a.attnum = ANY ((i.indkey::int2[])[0:i.indnkeyatts - 1]),
        c.relreplident = 'f' OR i.indrelid IS NOT NULL, c.relpersistence = 'u'
 FROM pg_class c JOIN pg_namespace n ON n.oid = c.relnamespace
@@ -25,7 +21,8 @@ LEFT JOIN pg_index i ON i.indrelid = c.oid AND i.indimmediate AND i.indisvalid
   AND CASE c.relreplident WHEN 'i' THEN i.indisreplident WHEN 'n' THEN false ELSE i.indisprimary END
 LEFT JOIN pg_attribute a
   ON a.attrelid = c.oid AND a.attnum > 0 AND NOT a.attisdropped AND a.attgenerated = ''
-WHERE c.relkind = 'r' AND c.relpersistence <> 't' AND n.nspname NOT IN ('pg_catalog', 'information_schema')
+WHERE c.relkind = 'r' AND c.relpersistence <> 't'
+  AND n.nspname NOT IN ('pg_catalog', 'information_schema')
   AND NOT EXISTS (SELECT FROM pg_depend d
                   WHERE d.classid = 'pg_class'::regclass AND d.objid = c.oid AND d.deptype = 'e')
 ORDER BY c.oid, a.attnum)";
@@ -53,41 +50,14 @@ std::pair<std::string, std::string> SplitPassword(const std::string& url) {
   return {rest, password};
 }
 
-/// Its errors go to this program's standard error.
-PgResult<std::string> OutputOfProgram(std::vector<std::string> words, const std::string& password) {
+PgResult<std::string> RunPgDump(std::vector<std::string> words, const std::string& password) {
   std::vector<std::string> variables;
   if (!password.empty()) variables.push_back("PGPASSWORD=" + password);
-  for (char** one = environ; *one != nullptr; ++one) variables.emplace_back(*one);
-  const auto pointers = [](std::vector<std::string>& texts) {
-    std::vector<char*> out(texts.size() + 1);
-    std::ranges::transform(texts, out.begin(), [](std::string& text) { return text.data(); });
-    return out;
-  };
-  std::array<int, 2> ends{};
-  if (pipe2(ends.data(), O_CLOEXEC) != 0) return Stop("cannot create a pipe");
-  posix_spawn_file_actions_t actions;
-  posix_spawn_file_actions_init(&actions);
-  posix_spawn_file_actions_adddup2(&actions, ends[1], STDOUT_FILENO);
-  pid_t child = 0;
-  const int error = posix_spawnp(&child, words[0].c_str(), &actions, nullptr,
-                                 pointers(words).data(), pointers(variables).data());
-  posix_spawn_file_actions_destroy(&actions);
-  close(ends[1]);
-  std::string out;
-  std::array<char, 1U << 16> buffer{};
-  for (ssize_t size = 0; (size = read(ends[0], buffer.data(), buffer.size())) > 0;)
-    out.append(buffer.data(), static_cast<std::size_t>(size));
-  close(ends[0]);
-  if (error != 0) {
-    return Stop(
-        fmt::format("cannot run {}: {}. Install PostgreSQL's client programs, or name the "
-                    "program with --pg-dump.",
-                    words[0], std::generic_category().message(error)));
-  }
-  int status = -1;
-  waitpid(child, &status, 0);
-  if (status != 0) return Stop(fmt::format("{} has failed; see its message above", words[0]));
-  return out;
+  Result<std::string> out = OutputOfProgram(std::move(words), std::move(variables));
+  if (out) return std::move(*out);
+  if (out.error().code != ErrorCode::kNotFound) return Stop(out.error().message);
+  return Stop(out.error().message +
+              ". Install PostgreSQL's client programs, or name the program with --pg-dump.");
 }
 
 /// The value of a field in the comment before an object: "Name: film; Type: TABLE; Schema: public".
@@ -183,7 +153,7 @@ PgResult<std::vector<Definition>> DumpSchema(const DumpOptions& options) {
         "--dbname=" + split.first,
         stage == Definition::Stage::kBeforeRows ? "--section=pre-data" : "--section=post-data"};
     if (!options.privileges) words.insert(words.end(), {"--no-owner", "--no-privileges"});
-    COT_ASSIGN(const std::string dump, OutputOfProgram(std::move(words), split.second));
+    COT_ASSIGN(const std::string dump, RunPgDump(std::move(words), split.second));
     AddDefinitions(dump, stage, all);
   }
   std::vector<Definition> ordered;

@@ -3,7 +3,7 @@
 #include <fmt/format.h>
 #include <xxhash.h>
 
-#include <thread>
+#include "client/process.h"
 
 namespace coterie::cli::postgres {
 namespace {
@@ -68,9 +68,9 @@ PgResult<std::uint64_t> CopyRows(PgConnection& source, PgConnection& target,
 PgResult<std::vector<std::string>> CompareTables(PgConnection& source, PgConnection& target,
                                                  const std::vector<SourceTable>& tables) {
   PgResult<std::vector<TableChecksum>> theirs;
-  std::thread reader([&] { theirs = ChecksumsOf(source, tables); });
-  const PgResult<std::vector<TableChecksum>> ours = ChecksumsOf(target, tables);
-  reader.join();
+  PgResult<std::vector<TableChecksum>> ours;
+  RunInParallel([&] { theirs = ChecksumsOf(source, tables); },
+                [&] { ours = ChecksumsOf(target, tables); });
   COT_TRY(theirs);
   COT_TRY(ours);
   std::vector<std::string> out;

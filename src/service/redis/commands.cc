@@ -353,13 +353,11 @@ Task<std::string> OrderedCommands::State::RunOnRaft(Context context, OwnedWords 
   }
   if (const auto since = ordered::DecodeFollows(context.operation)) {
     const Instant until = context.deadline - kToConfirm;
-    reply = co_await Jobs(context).Follow(*since, until, context.deadline);
-    co_return reply;
+    co_return co_await Jobs(context).Follow(*since, until, context.deadline);
   }
-  if (const auto page = ordered::DecodeExportPage(context.operation);
-      page && id == CommandId::kDbsize)
-    co_return co_await Jobs(context).Export(*page, context.deadline, context.memory);
   if (id == CommandId::kKeys || id == CommandId::kDbsize) {
+    if (const auto page = ordered::DecodeExportPage(context.operation))
+      co_return co_await Jobs(context).Export(*page, context.deadline, context.memory);
     reply = co_await ScanAllKeys(Jobs(context), context, words);
     NoteHere(context);
     co_return reply;

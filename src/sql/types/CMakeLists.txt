@@ -14,7 +14,7 @@ set(sql_types_sources
     encodings/conversions.cc encodings/encoding.cc
     extensions/builder.cc extensions/citext.cc extensions/distances.cc extensions/extension.cc extensions/hstore.cc extensions/hstore_functions.cc
     extensions/lquery.cc extensions/ltree.cc extensions/ltree_functions.cc extensions/ltree_keys.cc extensions/ltxtquery.cc extensions/passwords.cc
-    extensions/amcheck.cc extensions/pgcrypto.cc 
+    extensions/amcheck.cc extensions/pgcrypto.cc
           vectors/partitioning.cc vectors/vector_codes.cc vectors/vector_forms.cc vectors/vector_functions.cc vectors/vector_math.cc
           vectors/vector_values.cc extensions/stat_statements.cc
     hashing/value_hash.cc

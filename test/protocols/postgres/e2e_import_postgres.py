@@ -8,27 +8,44 @@ import time
 from pathlib import Path
 
 from demo_cluster import BINARY, DemoCluster, Running, claim, does, main, wait_for
-from protocols.postgres.replication_support import (PEER_OPTIONS, PROGRAMS, await_equal, await_version, connect, contents, peer_url, program,
-                                                    rows, url, value)
+from protocols.postgres.replication_support import (
+    PEER_OPTIONS,
+    PROGRAMS,
+    await_equal,
+    await_version,
+    connect,
+    contents,
+    peer_url,
+    program,
+    rows,
+    url,
+    value,
+)
 from protocols.postgres.sql_peer import run_beside_postgres
 
 SCALE = os.environ.get("SCALE", "1")
 BENCH_TABLES = ["pgbench_accounts", "pgbench_branches", "pgbench_tellers", "pgbench_history"]
 SHOP = r"""
 CREATE EXTENSION citext; CREATE TYPE mood AS ENUM ('ok', 'sad'); CREATE DOMAIN year AS int CHECK (VALUE > 1900); CREATE SCHEMA "Odd one";
-CREATE TABLE person (name citext PRIMARY KEY, seat int UNIQUE, mood mood, born year, notes text, loud text GENERATED ALWAYS AS (upper(name)) STORED);
+CREATE TABLE person (name citext PRIMARY KEY, seat int UNIQUE, mood mood, born year, notes text,
+    loud text GENERATED ALWAYS AS (upper(name)) STORED);
 CREATE TABLE "Odd one"."a b" (id int GENERATED ALWAYS AS IDENTITY, at date, who citext REFERENCES person ON UPDATE CASCADE, tags text[],
     PRIMARY KEY (id, at)) PARTITION BY RANGE (at);
-CREATE TABLE early PARTITION OF "Odd one"."a b" FOR VALUES FROM (MINVALUE) TO ('2020-01-01'); CREATE TABLE late PARTITION OF "Odd one"."a b" DEFAULT;
-CREATE TABLE log (j json, f float8, b bytea, i interval, t timestamptz); ALTER TABLE log REPLICA IDENTITY FULL; CREATE UNLOGGED TABLE cache (k int);
-CREATE FUNCTION note() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN INSERT INTO public.log (j) VALUES (to_json(NEW.name)); RETURN NEW; END $$;
+CREATE TABLE early PARTITION OF "Odd one"."a b" FOR VALUES FROM (MINVALUE) TO ('2020-01-01');
+    CREATE TABLE late PARTITION OF "Odd one"."a b" DEFAULT;
+CREATE TABLE log (j json, f float8, b bytea, i interval, t timestamptz); ALTER TABLE log REPLICA IDENTITY FULL;
+    CREATE UNLOGGED TABLE cache (k int);
+CREATE FUNCTION note() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN INSERT INTO public.log (j) VALUES (to_json(NEW.name)); RETURN NEW;
+    END $$;
 CREATE TRIGGER noted AFTER INSERT ON person FOR EACH ROW EXECUTE FUNCTION note(); CREATE MATERIALIZED VIEW moods AS SELECT mood FROM person;
-INSERT INTO person VALUES ('Ann', 1, 'ok', 1990, (SELECT string_agg(md5(i::text), '') FROM generate_series(1, 999) i)), ('Bo', 2, NULL, NULL, E'\t\\\n''')
+INSERT INTO person VALUES ('Ann', 1, 'ok', 1990, (SELECT string_agg(md5(i::text), '') FROM generate_series(1, 999) i)), ('Bo', 2, NULL,
+    NULL, E'\t\\\n''')
 """
 SHOP_CHANGES = [
     "UPDATE person SET mood = 'sad'", "INSERT INTO person (name) VALUES ('Cy')", "INSERT INTO cache VALUES (1)",
     """INSERT INTO "Odd one"."a b" (at, who, tags) VALUES ('2019-05-05', 'ann', '{"a,b",NULL}'), ('2021-05-05', 'Bo', '{}')""",
-    "UPDATE person SET seat = NULL; UPDATE person SET seat = 2 WHERE name = 'Ann'; UPDATE person SET seat = 1, name = 'Bob' WHERE name = 'Bo'",
+    "UPDATE person SET seat = NULL; UPDATE person SET seat = 2 WHERE name = 'Ann';"
+    "UPDATE person SET seat = 1, name = 'Bob' WHERE name = 'Bo'",
     """UPDATE "Odd one"."a b" SET at = '2022-01-01' WHERE id = 1""", "TRUNCATE log",
     r"INSERT INTO log SELECT '{ }', 0.1, '\x00ff', '1 mon -2 s', 'epoch' FROM generate_series(1, 3)", "wait",
     "UPDATE log SET f = 'NaN' WHERE ctid = (SELECT min(ctid) FROM log)", "DELETE FROM log WHERE ctid = (SELECT min(ctid) FROM log)"]
@@ -54,16 +71,19 @@ def start_following(demo, name):
 
 
 def claim_clean(source, target):
-    claim(rows(source, "SELECT slot_name FROM pg_replication_slots UNION ALL SELECT pubname FROM pg_publication") == [], "the source is as it was")
+    claim(rows(source, "SELECT slot_name FROM pg_replication_slots UNION ALL SELECT pubname FROM pg_publication") == [],
+          "the source is as it was")
     claim(target is None or value(target, "SELECT to_regnamespace('coterie_import')") is None, "the import's state is gone")
 
 
 def obstacles_are_listed_and_nothing_changes(demo):
     await_version(connect(url(demo)))
-    source = new_source("odd", "CREATE TABLE fine (id int PRIMARY KEY); CREATE TABLE keyless (x int); CREATE TABLE shape (id int PRIMARY KEY, p polygon);"
+    source = new_source("odd", "CREATE TABLE fine (id int PRIMARY KEY); CREATE TABLE keyless (x int);"
+                               "CREATE TABLE shape (id int PRIMARY KEY, p polygon);"
                                "CREATE RULE nothing AS ON DELETE TO fine DO INSTEAD NOTHING; SELECT lo_create(1)")
     done = demo.coterie(*import_words(demo, "odd", "--follow"))
-    for expected in ("ALTER TABLE public.keyless REPLICA IDENTITY FULL", "TABLE public.shape", "RULE public.fine nothing", "1 large objects"):
+    for expected in ("ALTER TABLE public.keyless REPLICA IDENTITY FULL", "TABLE public.shape", "RULE public.fine nothing",
+                     "1 large objects"):
         claim(done.code == 4 and expected in done.err, f"it lists {expected}", done)
     claim(rows(connect(url(demo)), "SELECT 1 FROM pg_database WHERE datname = 'odd'") == [], "no database is left")
     claim_clean(source, None)
@@ -84,7 +104,8 @@ def types_and_objects_move(demo):
             else:
                 rows(source, statement)
         rows(source, "ALTER TABLE person ADD COLUMN age int; UPDATE person SET age = 3; REFRESH MATERIALIZED VIEW moods")
-        claim(following.process.wait(120) == 4 and "table public.person" in following.output(), "a schema change stops it", following.output())
+        claim(following.process.wait(120) == 4 and "table public.person" in following.output(), "a schema change stops it",
+              following.output())
     finally:
         following.process.kill()
     rows(target, "ALTER TABLE person ADD COLUMN age int")
@@ -102,7 +123,8 @@ def types_and_objects_move(demo):
 
 
 def start_pgbench(to):
-    return subprocess.Popen([f"{PROGRAMS}/pgbench", "-n", "-c", "2", "-R", "150", "-T", "900", to], stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
+    return subprocess.Popen([f"{PROGRAMS}/pgbench", "-n", "-c", "2", "-R", "150", "-T", "900", to], stdout=subprocess.DEVNULL,
+                            stderr=subprocess.DEVNULL)
 
 
 def kill_and_restart(demo, name, meanwhile):
@@ -122,7 +144,8 @@ def move_in(demo, source):
             following = start_following(demo, "bank")
         following.waits_for("caught up", "the import resumes")
         kill_and_restart(demo, "n1", lambda: following.waits_for("retrying", "the import notices the failure"))
-        wait_for("the import follows again", lambda: "following:" in following.output().rpartition("caught up")[2].rpartition("retrying")[2])
+        wait_for("the import follows again",
+                 lambda: "following:" in following.output().rpartition("caught up")[2].rpartition("retrying")[2])
         paused = time.monotonic()
         load.terminate()
         wait_for("pgbench has gone", lambda: rows(source, "SELECT 1 FROM pg_stat_activity WHERE application_name = 'pgbench'") == [])
@@ -164,11 +187,13 @@ def sample_database_moves_in_and_back(demo):
     source = new_source("sample")
     for path in os.environ["SAMPLE"].split(":"):
         program("psql", "-q", "-v", "ON_ERROR_STOP=1", "-f", Path(path), peer_url("sample"))
-    tables = [row[0] for row in rows(source, "SELECT oid::regclass::text FROM pg_class WHERE relkind = 'r' AND relnamespace = 'public'::regnamespace")]
+    tables = [row[0] for row in rows(source, "SELECT oid::regclass::text FROM pg_class "
+                                             "WHERE relkind = 'r' AND relnamespace = 'public'::regnamespace")]
     for table in tables:
         rows(source, f"ALTER TABLE {table} REPLICA IDENTITY FULL")
     rewrite = [f"UPDATE {table} SET {column} = {column} WHERE random() < 0.05" for table in tables
-               for (column,) in rows(source, f"SELECT quote_ident(attname) FROM pg_attribute WHERE attrelid = '{table}'::regclass AND attnum = 2")]
+               for (column,) in rows(source,
+                                     f"SELECT quote_ident(attname) FROM pg_attribute WHERE attrelid = '{table}'::regclass AND attnum = 2")]
     following = start_following(demo, "sample")
     try:
         following.waits_for("caught up", "the import follows")

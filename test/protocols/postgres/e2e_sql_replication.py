@@ -9,8 +9,19 @@ import psycopg2
 import psycopg2.extras
 
 from demo_cluster import claim, does, main, wait_for
-from protocols.postgres.replication_support import (PEER_OPTIONS, await_equal, await_version, connect, peer_log, peer_url, program, rows,
-                                                    state_of, url, value)
+from protocols.postgres.replication_support import (
+    PEER_OPTIONS,
+    await_equal,
+    await_version,
+    connect,
+    peer_log,
+    peer_url,
+    program,
+    rows,
+    state_of,
+    url,
+    value,
+)
 from protocols.postgres.sql_peer import Pair, run_beside_postgres
 
 PUBLISHED = "SELECT pubname, schemaname, tablename, attnames, rowfilter FROM pg_publication_tables ORDER BY 1, 2, 3"
@@ -42,22 +53,27 @@ def publications_are_defined_alike(pair):
             continue
         pair.compare(text)
         pair.compare(PUBLISHED)
-        pair.compare("SELECT pubname, puballtables, pubinsert, pubupdate, pubdelete, pubtruncate, pubviaroot FROM pg_publication ORDER BY 1")
+        pair.compare("SELECT pubname, puballtables, pubinsert, pubupdate, pubdelete, pubtruncate, pubviaroot "
+                     "FROM pg_publication ORDER BY 1")
     pair.claim_equal("publications")
 
 
 def changes_are_decoded_alike(pair):
     await_version(pair.ours)
     pair.prepare("CREATE TYPE mood AS ENUM ('ok')", "CREATE TABLE k (id int PRIMARY KEY, t text, n numeric, b bool, m mood, a int[])",
-                 "CREATE TABLE f (x int, y text)", "ALTER TABLE f REPLICA IDENTITY FULL", "CREATE TABLE i (id int PRIMARY KEY, u int NOT NULL)",
-                 "CREATE UNIQUE INDEX i_u ON i (u)", "ALTER TABLE i REPLICA IDENTITY USING INDEX i_u", "CREATE PUBLICATION pub FOR TABLE f, i")
+                 "CREATE TABLE f (x int, y text)", "ALTER TABLE f REPLICA IDENTITY FULL",
+                 "CREATE TABLE i (id int PRIMARY KEY, u int NOT NULL)",
+                 "CREATE UNIQUE INDEX i_u ON i (u)", "ALTER TABLE i REPLICA IDENTITY USING INDEX i_u",
+                 "CREATE PUBLICATION pub FOR TABLE f, i")
     for slot in ("'text', 'test_decoding'", "'bytes', 'pgoutput'", "'text', 'pgoutput'", "'Bad', 'pgoutput'"):
         pair.compare(f"SELECT slot_name FROM pg_create_logical_replication_slot({slot})")
     claim(state_of(pair.ours, "SELECT pg_create_logical_replication_slot('other', 'wal2json')") == "58P01", "an unknown plugin is refused")
-    pair.prepare("INSERT INTO k VALUES (1, 'it''s', 1.50, true, 'ok', '{1}'), (2, NULL, NULL, NULL, NULL, NULL)", "UPDATE k SET t = 'é' WHERE id = 2",
+    pair.prepare("INSERT INTO k VALUES (1, 'it''s', 1.50, true, 'ok', '{1}'), (2, NULL, NULL, NULL, NULL, NULL)",
+                 "UPDATE k SET t = 'é' WHERE id = 2",
                  "DELETE FROM k WHERE id = 1", "INSERT INTO f VALUES (1, NULL)", "UPDATE f SET y = 'b'", "DELETE FROM f",
                  "INSERT INTO i VALUES (1, 1)", "UPDATE i SET u = 2", "DELETE FROM i", "TRUNCATE f, i",
-                 "BEGIN; INSERT INTO f VALUES (7); ROLLBACK", "INSERT INTO f VALUES (8); SELECT pg_logical_emit_message(true, 'p', 'in') IS NULL",
+                 "BEGIN; INSERT INTO f VALUES (7); ROLLBACK",
+                 "INSERT INTO f VALUES (8); SELECT pg_logical_emit_message(true, 'p', 'in') IS NULL",
                  "BEGIN; SELECT pg_logical_emit_message(false, 'p', 'out'); ROLLBACK", "ALTER TABLE k ADD COLUMN z int DEFAULT 5",
                  "UPDATE k SET b = false")
     text = "SELECT data FROM pg_logical_slot_{}_changes('text', NULL, {}, 'include-xids', '0', 'skip-empty-xacts', '1')"
@@ -65,7 +81,8 @@ def changes_are_decoded_alike(pair):
         ours, theirs = (rows(one, text.format(kind, count)) for one in (pair.ours, pair.theirs))
         claim(ours == theirs, f"test_decoding writes the same for {kind}", ours, theirs)
     # Positions, times and OIDs differ, and PostgreSQL describes a table again after TRUNCATE.
-    pair.compare("SELECT substr(data, 1, 1), substr(data, 6) FROM pg_logical_slot_get_binary_changes('bytes', NULL, NULL, 'proto_version', '1', "
+    pair.compare("SELECT substr(data, 1, 1), substr(data, 6) "
+                 "FROM pg_logical_slot_get_binary_changes('bytes', NULL, NULL, 'proto_version', '1', "
                  "'publication_names', 'pub') WHERE substr(data, 1, 1) IN ('I', 'U', 'D')")
     for failing in ("get_changes('bytes', NULL, NULL, 'proto_version', '1', 'publication_names', 'pub')", "get_changes('none', NULL, NULL)",
                     "get_binary_changes('bytes', NULL, NULL, 'proto_version', '9')", "peek_changes('text', NULL, NULL, 'colour', '1')"):
@@ -78,15 +95,18 @@ def changes_are_decoded_alike(pair):
     pair.claim_equal("decoded changes")
 
 
-SCHEMA = """CREATE TABLE parent (id int PRIMARY KEY, u int UNIQUE, t text); CREATE TABLE kid (id int PRIMARY KEY, parent int REFERENCES parent);
-    CREATE TABLE bag (x int, j jsonb); CREATE TABLE even (id int PRIMARY KEY, n int, hidden text); CREATE TABLE whole (id int PRIMARY KEY, n int)"""
+SCHEMA = """CREATE TABLE parent (id int PRIMARY KEY, u int UNIQUE, t text);
+    CREATE TABLE kid (id int PRIMARY KEY, parent int REFERENCES parent);
+    CREATE TABLE bag (x int, j jsonb); CREATE TABLE even (id int PRIMARY KEY, n int, hidden text);
+    CREATE TABLE whole (id int PRIMARY KEY, n int)"""
 
 
 def drawn_statement(draw):
     n, m = draw.randrange(30), draw.randrange(30)
     return draw.choice([
         f"INSERT INTO parent VALUES ({n}, {n + 1000 * m}, repeat('x', {draw.choice([1, 1, 1, 1_200_000])})) ON CONFLICT DO NOTHING",
-        f"UPDATE parent SET u = -u - 1 WHERE id IN ({n}, {m}); UPDATE parent p SET u = -q.u - 1 FROM parent q WHERE p.id IN ({n}, {m}) AND q.id = {n + m} - p.id",
+        f"UPDATE parent SET u = -u - 1 WHERE id IN ({n}, {m});"
+        f"UPDATE parent p SET u = -q.u - 1 FROM parent q WHERE p.id IN ({n}, {m}) AND q.id = {n + m} - p.id",
         f"UPDATE parent SET id = {m} + 100 WHERE id = {n}", f"DELETE FROM parent WHERE id = {n}", f"INSERT INTO kid VALUES ({n}, {m})",
         f"INSERT INTO bag VALUES ({n % 3}, '[{m % 2}]')", f"UPDATE bag SET x = {m % 3} WHERE x = {n % 3}", f"DELETE FROM bag WHERE x = {n}",
         f"INSERT INTO even VALUES ({n}, {m}, 'secret') ON CONFLICT (id) DO UPDATE SET n = {m}", f"DELETE FROM even WHERE id = {n}",
@@ -98,7 +118,8 @@ def a_subscriber_stays_equal(pair):
     ours, theirs = connect(url(pair.demo)), connect(peer_url())
     await_version(ours)
     rows(theirs, SCHEMA)
-    rows(ours, SCHEMA + """ PARTITION BY RANGE (id); CREATE TABLE high (n int, id int NOT NULL); ALTER TABLE whole ATTACH PARTITION high DEFAULT;
+    rows(ours, SCHEMA + """ PARTITION BY RANGE (id); CREATE TABLE high (n int, id int NOT NULL);
+    ALTER TABLE whole ATTACH PARTITION high DEFAULT;
         CREATE TABLE low PARTITION OF whole FOR VALUES FROM (0) TO (15);
         CREATE PUBLICATION pub FOR TABLE parent, kid, bag, even (id, n) WHERE (n % 2 = 0), whole WITH (publish_via_partition_root)""")
     rows(ours, "CREATE VIEW shown AS SELECT id, n, NULL::text FROM even WHERE n % 2 = 0")
@@ -115,7 +136,8 @@ def a_subscriber_stays_equal(pair):
     write(500)
     tables = ["parent", "kid", "bag", "shown", "whole"]
     await_equal(ours, theirs, tables, "the subscriber has the drawn transactions")
-    for statement in ("ALTER TABLE parent ALTER t TYPE varchar(5) USING left(t, 5)", "INSERT INTO bag SELECT i, '1' FROM generate_series(9, 12008) i",
+    for statement in ("ALTER TABLE parent ALTER t TYPE varchar(5) USING left(t, 5)",
+                      "INSERT INTO bag SELECT i, '1' FROM generate_series(9, 12008) i",
                       "ALTER TABLE whole ALTER n TYPE numeric", "DELETE FROM kid", "TRUNCATE bag",
                       "INSERT INTO parent SELECT i, -i * 1000 FROM generate_series(1000, 31000) i", "DELETE FROM parent WHERE id > 1000"):
         rows(ours, statement)
@@ -124,7 +146,8 @@ def a_subscriber_stays_equal(pair):
     wait_for("the copies' slots are gone", lambda: rows(ours, "SELECT slot_name FROM pg_replication_slots") == [("sub",)])
     claim(rows(ours, "SELECT application_name, state FROM pg_stat_replication") == [("sub", "streaming")], "the subscriber is listed")
     position = value(ours, "SELECT pg_current_wal_lsn()")
-    wait_for("the slot passes the last commit", lambda: rows(ours, f"SELECT 1 FROM pg_replication_slots WHERE confirmed_flush_lsn >= '{position}'"))
+    wait_for("the slot passes the last commit",
+             lambda: rows(ours, f"SELECT 1 FROM pg_replication_slots WHERE confirmed_flush_lsn >= '{position}'"))
     rows(theirs, "DROP SUBSCRIPTION sub")
     claim(rows(ours, "SELECT * FROM pg_replication_slots") == [], "DROP SUBSCRIPTION drops its slot")
 

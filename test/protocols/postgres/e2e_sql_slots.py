@@ -53,7 +53,8 @@ def a_large_transaction_stays_within_the_memory_bound():
             claim(kinds == b"B" + b"t" * ROWS + b"C", "it arrives as one transaction", len(kinds))
 
         stays_within_memory(demo, f"a transaction of {ROWS} rows", receive)
-        claim(rows(connection, "SELECT * FROM pg_logical_slot_peek_changes('feed', NULL, NULL)") == [], "what was confirmed is not sent again")
+        claim(rows(connection, "SELECT * FROM pg_logical_slot_peek_changes('feed', NULL, NULL)") == [],
+              "what was confirmed is not sent again")
 
 
 def an_abandoned_slot_raises_a_condition_and_is_lost():
@@ -80,8 +81,10 @@ def an_abandoned_slot_raises_a_condition_and_is_lost():
               "a slot keeps its changes beyond the keyspace's history")
         rows(connection, "SELECT pg_drop_replication_slot('held')")
         wait_for("the slot is lost", lambda: status() == "lost")
-        claim(state_of(connection, "SELECT * FROM pg_logical_slot_peek_changes('left', NULL, NULL)") == "55000", "a lost slot cannot be read")
+        claim(state_of(connection, "SELECT * FROM pg_logical_slot_peek_changes('left', NULL, NULL)") == "55000",
+              "a lost slot cannot be read")
 
 
 if __name__ == "__main__":
-    main(pg_recvlogical_gets_every_transaction, a_large_transaction_stays_within_the_memory_bound, an_abandoned_slot_raises_a_condition_and_is_lost)
+    main(pg_recvlogical_gets_every_transaction, a_large_transaction_stays_within_the_memory_bound,
+         an_abandoned_slot_raises_a_condition_and_is_lost)

@@ -114,7 +114,8 @@ def an_index_follows_its_rows(demo):
     rows(connection, "INSERT INTO doc VALUES (-1, NULL), (-2, array_fill(0, ARRAY[24]))")
     for where, limit in (("id + 0 < 3", 10), ("true", ROWS + 9), ("true", "(SELECT NULL::int)")):
         found, exact = nearest(connection, "doc", f"v <=> '{query}'", where, limit)
-        claim(str([row[1] for row in found]) == str([row[1] for row in exact]), f"all rows come where {where}, with limit {limit}", found[-3:], exact[-3:])
+        claim(str([row[1] for row in found]) == str([row[1] for row in exact]), f"all rows come where {where}, with limit {limit}",
+              found[-3:], exact[-3:])
     claim(len(rows(connection, "SELECT id FROM doc ORDER BY v <=> NULL::vector LIMIT 3")) == 3, "a query may be NULL")
     joined = rows(connection, f"SELECT d.id FROM doc d JOIN generate_series(0, 5000, 1000) n ON n = d.id ORDER BY v <=> '{query}' LIMIT 6")
     claim(len(joined) == 6, "a join does not shorten the result", joined)
@@ -166,5 +167,6 @@ def writers_never_conflict_with_the_indexer(demo):
 
 
 if __name__ == "__main__":
-    main(shards_send_only_the_nearest_rows, each_index_finds_the_nearest_rows, an_index_follows_its_rows, writers_never_conflict_with_the_indexer,
+    main(shards_send_only_the_nearest_rows, each_index_finds_the_nearest_rows, an_index_follows_its_rows,
+         writers_never_conflict_with_the_indexer,
          cluster=DemoCluster(nodes=1))

@@ -26,7 +26,8 @@ def original(*options):
         user = "postgres" if os.geteuid() == 0 else None
         if user:
             shutil.chown(home, user)
-        subprocess.run([programs / "initdb", "-D", f"{home}/data", "-U", "postgres", "-A", "trust", "--no-sync", "--locale=C", "-E", "UTF8"],
+        subprocess.run([programs / "initdb", "-D", f"{home}/data", "-U", "postgres", "-A", "trust", "--no-sync", "--locale=C", "-E",
+                        "UTF8"],
                        user=user, cwd=home, check=True, capture_output=True)
         with subprocess.Popen([programs / "postgres", "-D", f"{home}/data", "-k", home, "-h", "", *options], user=user, cwd=home,
                               stderr=subprocess.DEVNULL) as server:
@@ -49,7 +50,8 @@ def drawn_expression(draw):
 
     def literal(kind, size):
         if kind == "sparsevec":
-            text = "{" + ",".join(f"{draw.randint(draw.random() < 0.97, size)}:{number()}" for _ in range(draw.randint(0, 2))) + f"}}/{size}"
+            text = "{" + ",".join(f"{draw.randint(draw.random() < 0.97, size)}:{number()}"
+                                  for _ in range(draw.randint(0, 2))) + f"}}/{size}"
         else:
             text = "[" + ",".join(number() for _ in range(size)) + "]"
         if draw.random() < 0.1:
@@ -66,19 +68,23 @@ def drawn_expression(draw):
         f"{draw.choice(['vector_dims', 'vector_norm', 'l2_norm', 'l2_normalize', 'binary_quantize', kind + '_send'])}({a})",
         f"subvector({a}, {draw.randint(-1, 4)}, {draw.randint(0, 4)})", f"{a}::{draw.choice([*kinds, 'real[]'])}",
         f"{a}::{kind}({draw.randint(0, 3)})", f"(SELECT {draw.choice(['avg', 'sum'])}(v) FROM (VALUES ({a}), (NULL), ({b})) t (v))",
-        f"'{{{number()},{draw.choice([number(), 'NULL'])}}}'::{draw.choice(['int', 'real', 'float8', 'numeric'])}[]::{kind}".replace("0x1p2", "4"),
+        f"'{{{number()},{draw.choice([number(), 'NULL'])}}}'::{draw.choice(['int', 'real', 'float8', 'numeric'])}[]::{kind}"
+        .replace("0x1p2", "4"),
         f"B'{draw.getrandbits(5):05b}' {draw.choice(['<~>', '<%>'])} B'{draw.getrandbits(draw.choice([5, 5, 6])):05b}'"])
 
 
 DEFINITIONS = [
     "CREATE TABLE t (v vector(3), h halfvec(2001), s sparsevec(9), b bit(4), free vector, wide vector(2001))",
-    "INSERT INTO t (v) VALUES ('[1,2]')", "INSERT INTO t (v) VALUES (ARRAY[1,2,3]), ('[-0,0,0]'), ('[0,0,0]')", "SELECT count(DISTINCT v) FROM t",
+    "INSERT INTO t (v) VALUES ('[1,2]')", "INSERT INTO t (v) VALUES (ARRAY[1,2,3]), ('[-0,0,0]'), ('[0,0,0]')",
+    "SELECT count(DISTINCT v) FROM t",
     "SELECT format_type(atttypid, atttypmod) FROM pg_attribute WHERE attrelid = 't'::regclass AND attnum > 0 ORDER BY attnum",
     *(f"CREATE INDEX ON t USING {rest}" for rest in [
         "btree (v)", "hnsw (v)", "ivfflat (v)", "hnsw (free vector_l2_ops)", "hnsw (wide vector_l2_ops)", "hnsw (h halfvec_ip_ops)",
         "hnsw (v halfvec_l2_ops)", "ivfflat (v vector_l1_ops)", "hnsw (s sparsevec_cosine_ops)", "hnsw (b bit_jaccard_ops)",
-        "hnsw (v vector_l2_ops) WITH (m = 1)", "hnsw (v vector_l2_ops) WITH (m = 40)", "hnsw (v vector_l2_ops) WITH (m = 8, ef_construction = 16)",
-        "ivfflat (v) WITH (lists = 0)", "ivfflat (v) WITH (m = 2)", "hnsw (v vector_l2_ops, v vector_ip_ops)", "hnsw (v vector_l2_ops DESC)",
+        "hnsw (v vector_l2_ops) WITH (m = 1)", "hnsw (v vector_l2_ops) WITH (m = 40)",
+        "hnsw (v vector_l2_ops) WITH (m = 8, ef_construction = 16)",
+        "ivfflat (v) WITH (lists = 0)", "ivfflat (v) WITH (m = 2)", "hnsw (v vector_l2_ops, v vector_ip_ops)",
+        "hnsw (v vector_l2_ops DESC)",
         "hnsw ((free::halfvec(3)) halfvec_l2_ops) WHERE v IS NULL", "hnsw ((binary_quantize(v)::bit(3)) bit_hamming_ops)"]),
     "CREATE UNIQUE INDEX ON t USING hnsw (v vector_l2_ops)", "SELECT indexdef FROM pg_indexes WHERE tablename = 't' ORDER BY 1",
     "SHOW hnsw.ef_search", "SET hnsw.ef_search = 0", "SET ivfflat.probes = 10", "SET hnsw.iterative_scan = fast", "DROP EXTENSION vector",
@@ -98,7 +104,8 @@ def results_and_errors_are_pgvectors(demo):
     with original() as theirs:
         servers, differences = [install(connect(url(demo))), install(connect(theirs))], []
         for text in [*DEFINITIONS, *(f"SELECT ({drawn_expression(draw)})::text" for _ in range(6000))]:
-            answers = [(state_of(one, text) or rows(one, text)) if text.startswith(("SELECT", "SHOW")) else state_of(one, text) for one in servers]
+            answers = [(state_of(one, text) or rows(one, text)) if text.startswith(("SELECT", "SHOW")) else state_of(one, text)
+                       for one in servers]
             if not is_close(*answers):
                 differences.append(f"{text}\n    Coterie:  {answers[0]}\n    pgvector: {answers[1]}")
     claim(not differences, f"{len(differences)} statements differ", *differences[:25])
@@ -119,7 +126,8 @@ def the_python_client_works(demo):
                 copy.write_row([n, numpy.array([n, 1, 2]), HalfVector([n, 0.5, 2]), SparseVector([n, 0, 2]), Bit("101")])
         connection.execute("CREATE INDEX ON item USING hnsw (v vector_l2_ops); SET enable_seqscan = off")
         for binary in (False, True):
-            row = connection.execute("SELECT id, h, s FROM item ORDER BY v <-> %b LIMIT 1", [numpy.array([3.2, 1, 2])], binary=binary).fetchone()
+            row = connection.execute("SELECT id, h, s FROM item ORDER BY v <-> %b LIMIT 1", [numpy.array([3.2, 1, 2])],
+                                     binary=binary).fetchone()
             claim((row[0], row[1].to_list(), row[2].to_list()) == (3, [3, 0.5, 2], [3, 0, 2]), "the nearest row comes back", row)
 
 

@@ -26,7 +26,8 @@ def loaded(demo):
     """Gives a function that connects to a database of a Redis server which has loaded a new file."""
     wait_for("redis-cli gets a file", lambda: export(demo).code == 0, evidence=lambda: str(export(demo)))
     socket = str(demo.directory / "redis.sock")
-    server = subprocess.Popen(["redis-server", "--port", "0", "--unixsocket", socket, "--dir", demo.directory, "--save", ""], stdout=subprocess.PIPE)
+    server = subprocess.Popen(["redis-server", "--port", "0", "--unixsocket", socket, "--dir", demo.directory, "--save", ""],
+                              stdout=subprocess.PIPE)
 
     def is_up():
         claim(server.poll() is None, "Redis loads the file", server.poll() is not None and server.stdout.read())
@@ -108,4 +109,5 @@ def replicas_are_refused(demo):
 
 
 if __name__ == "__main__":
-    main(every_type_and_database_is_loaded, the_file_is_of_one_moment, replicas_are_refused, cluster=DemoCluster(nodes=3, options=["--production-defaults"]))
+    main(every_type_and_database_is_loaded, the_file_is_of_one_moment, replicas_are_refused,
+         cluster=DemoCluster(nodes=3, options=["--production-defaults"]))
