@@ -91,7 +91,8 @@ void AddImportPostgres(Command& parent, Run& run) {
       ->TypeName("URL")
       ->ShowDefault();
   command->AddOption("--database", spec.database,
-                     "target database, which is created if needed; by default named as the source");
+                     "target database, which is created if needed; by default that of --to, or if "
+                     "that is postgres, the source's name");
   command->AddFlag("--check", options->check, "only list what cannot be moved");
   command->AddFlag("--follow", options->follow,
                    "keep applying the source's changes until interrupted or taken over");

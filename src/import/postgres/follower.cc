@@ -68,7 +68,7 @@ PgStatus Follower::Advance(std::uint64_t until) {
           ImportError{.message = "source: it has ended the stream", .is_transient = true});
     }
     if (!data->empty()) {
-      COT_TRY(Take(*data));
+      COT_TRY(TakeOrIsolate(*data));
     } else if (commit_ == 0) {
       if (!is_open_) lag_seconds_ = 0;
       COT_TRY(Commit());
@@ -87,6 +87,16 @@ PgStatus Follower::SendStatus(bool wants_reply) {
   return stream_.PutData(status);
 }
 
+// The transactions before one that fails may need the target's schema as it is now. So the import
+// tries once more, and commits those first.
+PgStatus Follower::TakeOrIsolate(std::string_view data) {
+  PgStatus taken = Take(data);
+  if (taken || taken.error().is_transient || state_.was_taken_over()) return taken;
+  taken.error().is_transient =
+      is_open_ && commit_ != 0 && std::exchange(failed_commit_, commit_) != commit_;
+  return taken;
+}
+
 PgStatus Follower::Take(std::string_view data) {
   MessageReader message(data);
   if (message.Letter() == 'k') {
@@ -99,7 +109,11 @@ PgStatus Follower::Take(std::string_view data) {
   if (kind == 'R') return TakeRelation(message);
   if (kind == 'T') return TakeTruncate(message);
   if (kind == 'I' || kind == 'U' || kind == 'D') return TakeChange(kind, message);
-  if (kind == 'B') commit_ = message.Unsigned(8);
+  if (kind == 'B') {
+    const std::uint64_t commit = message.Unsigned(8);
+    if (commit == failed_commit_) COT_TRY(Commit());
+    commit_ = commit;
+  }
   if (kind != 'C') return {};
   message.Bytes(1 + sizeof(std::uint64_t));  // flags, and the commit's position
   received_ = message.Unsigned(8);
@@ -136,7 +150,7 @@ PgStatus Follower::TakeRelation(MessageReader& message) {
   table.types.clear();
   for (const std::string& column : table.columns) table.types.push_back(types[column]);
   problems_.erase(oid);
-  if (here.size() != table.columns.size() || types.size() != here.size())
+  if (types.size() != here.size())  // the target lacks a column
     problems_[oid] =
         "its columns have changed at the source. Make the same change here, and resume";
   std::unique_ptr<TableChanges>& changes = changes_of_[oid];

@@ -17,8 +17,14 @@ class MessageReader;
 class Follower {
  public:
   /// All outlive it. `stream` is a replication connection, and `source` an ordinary one.
-  Follower(PgConnection& stream, PgConnection& source, PgConnection& target, ImportState& state)
-      : stream_(stream), source_(source), target_(target), state_(state) {}
+  /// `failed_commit` tells the next try which transaction could not be applied.
+  Follower(PgConnection& stream, PgConnection& source, PgConnection& target, ImportState& state,
+           std::uint64_t& failed_commit)
+      : stream_(stream),
+        source_(source),
+        target_(target),
+        state_(state),
+        failed_commit_(failed_commit) {}
 
   PgStatus Start();
   /// Applies what arrives within about a second, or until position() has reached `until`. No
@@ -32,6 +38,7 @@ class Follower {
   double lag_seconds() const { return lag_seconds_; }
 
  private:
+  PgStatus TakeOrIsolate(std::string_view data);
   PgStatus Take(std::string_view data);
   PgStatus TakeRelation(MessageReader& message);
   PgStatus TakeChange(char kind, MessageReader& message);
@@ -48,6 +55,7 @@ class Follower {
   PgConnection& source_;
   PgConnection& target_;
   ImportState& state_;
+  std::uint64_t& failed_commit_;
   std::map<std::uint32_t, SourceTable> tables_;  // as the source had them last
   std::map<std::uint32_t, std::unique_ptr<TableChanges>> changes_of_;
   std::map<std::uint32_t, std::string> problems_;  // of tables whose changes cannot be applied

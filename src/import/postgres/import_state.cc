@@ -15,22 +15,28 @@ std::uint64_t LsnFromText(std::string_view text) {
   return (high << 32U) | text::ParseUnsigned(text, 16).value_or(0);
 }
 
-PgResult<bool> ImportState::Load(bool takes_over) {
+PgResult<bool> ImportState::LoadSource() {
   COT_ASSIGN(const auto exists, target_.Query("SELECT to_regclass('coterie_import.progress')"));
   if (exists[0][0].empty()) return false;
-  // The update waits for the last commit of a connection that was lost.
-  COT_ASSIGN(
-      const auto progress,
-      target_.Query(fmt::format("UPDATE coterie_import.progress SET owner = {0} WHERE {1} OR "
-                                "owner = {0} RETURNING source, slot, applied, defined, compared",
-                                QuoteText(owner_), takes_over)));
-  was_taken_over_ = progress.empty();
-  if (was_taken_over_) return Stop("another run has taken over the import");
+  COT_ASSIGN(const auto progress,
+             target_.Query("SELECT source, slot FROM coterie_import.progress"));
+  if (progress.empty()) return Stop("the table coterie_import.progress is empty");
   source = progress[0][0];
   slot = progress[0][1];
-  applied = LsnFromText(progress[0][2]);
-  defined_ = text::ParseUnsigned(progress[0][3]).value_or(0);
-  is_compared = progress[0][4] == "t";
+  return true;
+}
+
+PgStatus ImportState::Load(bool takes_over) {
+  // The update waits for the last commit of a connection that was lost.
+  COT_ASSIGN(const auto progress, target_.Query(fmt::format(
+                                      "UPDATE coterie_import.progress SET owner = {0} WHERE {1} OR "
+                                      "owner = {0} RETURNING applied, defined, compared",
+                                      QuoteText(owner_), takes_over)));
+  was_taken_over_ = progress.empty();
+  if (was_taken_over_) return Stop("another run has taken over the import");
+  applied = LsnFromText(progress[0][0]);
+  defined_ = text::ParseUnsigned(progress[0][1]).value_or(0);
+  is_compared = progress[0][2] == "t";
   COT_ASSIGN(const auto tables,
              target_.Query("SELECT source_oid, name, lsn FROM coterie_import.copied"));
   for (const std::vector<std::string>& row : tables) {
@@ -43,7 +49,7 @@ PgResult<bool> ImportState::Load(bool takes_over) {
     const auto stage = static_cast<Definition::Stage>(text::ParseUnsigned(row[2]).value_or(0));
     definitions.push_back({.name = row[0], .sql = row[1], .stage = stage});
   }
-  return true;
+  return {};
 }
 
 PgStatus ImportState::Create(const std::string& source_database, const std::string& its_slot,

@@ -23,9 +23,11 @@ class ImportState {
   ImportState(PgConnection& target, std::string owner)
       : target_(target), owner_(std::move(owner)) {}
 
-  /// Loads it. False: no import is under way. `takes_over`: another run may have it, which then
-  /// ends at its next transaction.
-  PgResult<bool> Load(bool takes_over);
+  /// Loads `source` and `slot`. False: no import is under way.
+  PgResult<bool> LoadSource();
+  /// Loads the rest. `takes_over`: another run may have it, which then ends at its next
+  /// transaction.
+  PgStatus Load(bool takes_over);
   /// Runs the definitions that precede the rows, and stores the rest. `its_slot` "": the import
   /// does not follow the source.
   PgStatus Create(const std::string& source_database, const std::string& its_slot,
@@ -44,7 +46,7 @@ class ImportState {
 
   bool was_taken_over() const { return was_taken_over_; }
 
-  std::string source;  ///< the name of its database
+  std::string source;  ///< names its database and its server
   std::string slot;    ///< also that of the publication
   /// All transactions of the source that end at or before it have been applied.
   std::uint64_t applied = 0;

@@ -4,8 +4,10 @@
 
 #include <algorithm>
 #include <map>
+#include <set>
 
 #include "base/coding.h"
+#include "base/text.h"
 #include "client/process.h"
 #include "import/postgres/follower.h"
 #include "import/postgres/table_rows.h"
@@ -25,6 +27,7 @@ struct ImportRun {
   const PostgresImportSpec* spec = nullptr;
   std::string owner = Hex(security::RandomBytes(8));
   PostgresImportResult result{};
+  std::uint64_t failed_commit = 0;  ///< see Follower
   bool has_connected = false;
   bool has_state = false;
   bool has_created_database = false;
@@ -60,30 +63,37 @@ class ImportAttempt {
       COT_TRY(Check());
       return {};
     }
-    COT_ASSIGN(const bool is_under_way, state_.Load(/*takes_over=*/!run_.has_state));
+    COT_ASSIGN(const auto system,
+               source_.Query("SELECT system_identifier FROM pg_control_system()"));
+    origin_ = fmt::format("database \"{}\" of system {}", source_.database(), system[0][0]);
+    COT_ASSIGN(const bool is_under_way, state_.LoadSource());
     if (!is_under_way && run_.has_state) {
       run_.result.outcome = "The import has ended.";
       return {};
     }
     if (!is_under_way && spec_.mode == Mode::kAbort) return Stop("no import is under way");
-    if (!is_under_way) COT_TRY(Prepare());
+    if (is_under_way) COT_TRY(CheckSameImport());
+    COT_TRY(is_under_way ? state_.Load(/*takes_over=*/!run_.has_state) : Prepare());
     run_.has_state = true;
-    if (state_.source != source_.database())
-      return Stop(fmt::format("an import of database \"{}\" is under way here", state_.source));
     if (spec_.mode == Mode::kAbort) {
       run_.result.outcome = "The import is abandoned. Its tables stay here as they are.";
       return CleanUp();
-    }
-    if (state_.slot.empty() != (spec_.mode == Mode::kCopy)) {
-      return Stop(
-          fmt::format("the import that is under way was begun {} --follow. Resume it in the "
-                      "same way, or end it with --abort",
-                      state_.slot.empty() ? "without" : "with"));
     }
     if (!state_.is_compared) COT_TRY(state_.slot.empty() ? CopyOnce() : Replicate());
     if (!state_.is_compared) return {};
     run_.result.outcome = "All tables are equal. The import has ended.";
     return CleanUp();
+  }
+
+  /// A mistaken command must not take over from the run that is under way.
+  PgStatus CheckSameImport() const {
+    if (state_.source != origin_)
+      return Stop(fmt::format("an import of {} is under way here", state_.source));
+    if (spec_.mode == Mode::kAbort || state_.slot.empty() == (spec_.mode == Mode::kCopy)) return {};
+    return Stop(
+        fmt::format("the import that is under way was begun {} --follow. Resume it in the "
+                    "same way, or end it with --abort",
+                    state_.slot.empty() ? "without" : "with"));
   }
 
   PgResult<PgConnection> OpenStream() const {
@@ -125,15 +135,8 @@ class ImportAttempt {
       run_.result.details = std::move(found);
       return Stop("the database cannot be moved as it is, and nothing was changed");
     }
-    COT_ASSIGN(
-        const auto locale,
-        source_.Query("SELECT datcollate FROM pg_database WHERE datname = current_database()"));
-    if (!locale[0][0].starts_with("C") && locale[0][0] != "POSIX") {
-      ReportStep(
-          fmt::format("warning: the source sorts text by {}. Here it is sorted by bytes, unless "
-                      "the database was created with an ICU locale.",
-                      locale[0][0]));
-    }
+    COT_ASSIGN(const std::vector<std::string> warnings, FindWarnings(source_));
+    for (const std::string& warning : warnings) ReportStep("warning: " + warning);
     if (!spec_.privileges)
       ReportStep("note: owners and privileges are copied only with --privileges.");
     run_.result.outcome = "Everything can be moved.";
@@ -143,8 +146,7 @@ class ImportAttempt {
   PgStatus Prepare() {
     COT_ASSIGN(const std::vector<Definition> definitions, Check());
     run_.has_created_database = false;  // from now on it stays
-    return state_.Create(source_.database(),
-                         spec_.mode == Mode::kCopy ? "" : "coterie_import_" + run_.owner,
+    return state_.Create(origin_, spec_.mode == Mode::kCopy ? "" : "coterie_import_" + run_.owner,
                          definitions);
   }
 
@@ -170,6 +172,7 @@ class ImportAttempt {
   PgStatus CopyOnce() {
     COT_TRY(source_.Execute("BEGIN ISOLATION LEVEL REPEATABLE READ READ ONLY"));
     COT_ASSIGN(const std::vector<SourceTable> tables, ListTables(source_));
+    COT_TRY(LockTables(source_, tables));
     for (const SourceTable& table : tables) COT_TRY(CopyTable(table, 0));
     COT_TRY(state_.RunDefinitions(Definition::Stage::kWhenConsistent, ReportDefinition));
     COT_TRY(Compare(tables));  // in the source's snapshot, which it ends
@@ -210,17 +213,25 @@ class ImportAttempt {
     return {};
   }
 
-  // Each try copies from a snapshot of its own. The follower skips for each table what that has.
-  PgStatus CopyRemaining(const std::vector<SourceTable>& tables) {
+  /// The tables whose changes arrive. The others are unlogged, or newer than the import.
+  PgResult<std::set<std::uint64_t>> PublishedTables() {
     COT_ASSIGN(
         const auto members,
         source_.Query(fmt::format("SELECT prrelid FROM pg_publication_rel r JOIN pg_publication p "
                                   "ON p.oid = r.prpubid WHERE pubname = '{}'",
                                   state_.slot)));
+    std::set<std::uint64_t> out;
+    for (const std::vector<std::string>& row : members)
+      out.insert(text::ParseUnsigned(row[0]).value_or(0));
+    return out;
+  }
+
+  // Each try copies from a snapshot of its own. The follower skips for each table what that has.
+  PgStatus CopyRemaining(const std::vector<SourceTable>& tables) {
+    COT_ASSIGN(const std::set<std::uint64_t> published, PublishedTables());
     const auto is_left = [&](const SourceTable& table) {
-      const std::vector row{std::to_string(table.oid)};
       return !state_.copied.contains(table.oid) &&
-             (std::ranges::count(members, row) > 0 || (table.unlogged && state_.applied == 0));
+             (published.contains(table.oid) || (table.unlogged && state_.applied == 0));
     };
     if (std::ranges::none_of(tables, is_left)) return {};
     COT_ASSIGN(PgConnection exporter, OpenStream());
@@ -231,6 +242,7 @@ class ImportAttempt {
     COT_TRY(source_.Execute(
         "BEGIN ISOLATION LEVEL REPEATABLE READ READ ONLY; SET TRANSACTION SNAPSHOT " +
         QuoteText(slot[0][2])));
+    COT_TRY(LockTables(source_, tables));
     for (const SourceTable& table : tables) {
       if (is_left(table)) COT_TRY(CopyTable(table, LsnFromText(slot[0][1])));
     }
@@ -271,7 +283,7 @@ class ImportAttempt {
     COT_TRY(CopyRemaining(tables));
     COT_TRY(state_.RunDefinitions(Definition::Stage::kAfterRows, ReportDefinition));
     COT_ASSIGN(PgConnection stream, OpenStream());
-    Follower follower(stream, source_, target_, state_);
+    Follower follower(stream, source_, target_, state_, run_.failed_commit);
     COT_TRY(follower.Start());
     COT_TRY(CatchUp(follower));
     COT_TRY(state_.RunDefinitions(Definition::Stage::kWhenConsistent, ReportDefinition));
@@ -319,8 +331,9 @@ class ImportAttempt {
     COT_ASSIGN(const std::vector<SourceTable> tables, ListTables(source_));
     COT_TRY(CatchUp(follower));
     const std::uint64_t changes = follower.changes();
+    COT_ASSIGN(const std::set<std::uint64_t> published, PublishedTables());
     for (const SourceTable& table : tables) {
-      if (table.unlogged) COT_TRY(CopyTable(table, 0));
+      if (!published.contains(table.oid)) COT_TRY(CopyTable(table, 0));
     }
     PgStatus compared = Compare(tables);
     if (compared) COT_TRY(FinishObjects());
@@ -351,6 +364,7 @@ class ImportAttempt {
   PgConnection source_;
   PgConnection target_;
   ImportState state_;
+  std::string origin_;  // names the source, also after its failover
 };
 
 PgStatus RunAttempt(ImportRun& run) {
@@ -358,7 +372,11 @@ PgStatus RunAttempt(ImportRun& run) {
   COT_ASSIGN(PgConnection source, PgConnection::Open({.role = "source", .url = spec.source}));
   COT_ASSIGN(PgConnection cluster, PgConnection::Open({.role = "target", .url = spec.target}));
   run.has_connected = true;
-  const std::string name = spec.database.empty() ? source.database() : spec.database;
+  COT_ASSIGN(const auto own,
+             cluster.Query("SELECT current_setting('coterie.slot_retention', true)"));
+  if (own[0][0].empty()) return Stop("the target is not Coterie, or is an older release");
+  std::string name = cluster.database() != "postgres" ? cluster.database() : source.database();
+  if (!spec.database.empty()) name = spec.database;
   COT_ASSIGN(const auto found,
              cluster.Query("SELECT FROM pg_database WHERE datname = " + QuoteText(name)));
   if (found.empty() && name != cluster.database()) {

@@ -11,6 +11,7 @@ namespace coterie::cli::postgres {
 namespace {
 
 /// A row for each column. The key is the replica identity's index, or with FULL the primary key.
+/// Generated columns are not replicated, so an index with one is no key.
 constexpr const char* kColumnsOfTables = R"(
 SELECT c.oid, format('%I.%I', n.nspname, c.relname), a.attname,
        format_type(a.atttypid, a.atttypmod),
@@ -19,6 +20,8 @@ SELECT c.oid, format('%I.%I', n.nspname, c.relname), a.attname,
 FROM pg_class c JOIN pg_namespace n ON n.oid = c.relnamespace
 LEFT JOIN pg_index i ON i.indrelid = c.oid AND i.indimmediate AND i.indisvalid
   AND CASE c.relreplident WHEN 'i' THEN i.indisreplident WHEN 'n' THEN false ELSE i.indisprimary END
+  AND NOT EXISTS (SELECT FROM pg_attribute g WHERE g.attrelid = c.oid AND g.attgenerated <> ''
+                  AND g.attnum = ANY ((i.indkey::int2[])[0:i.indnkeyatts - 1]))
 LEFT JOIN pg_attribute a
   ON a.attrelid = c.oid AND a.attnum > 0 AND NOT a.attisdropped AND a.attgenerated = ''
 WHERE c.relkind = 'r' AND c.relpersistence <> 't'
@@ -26,6 +29,23 @@ WHERE c.relkind = 'r' AND c.relpersistence <> 't'
   AND NOT EXISTS (SELECT FROM pg_depend d
                   WHERE d.classid = 'pg_class'::regclass AND d.objid = c.oid AND d.deptype = 'e')
 ORDER BY c.oid, a.attnum)";
+
+constexpr const char* kWarnings = R"(
+SELECT format('the source sorts text by %s. Here it is sorted by bytes, unless the database was '
+              'created with an ICU locale.', datcollate)
+FROM pg_database WHERE datname = current_database() AND datcollate !~ '^(C($|[.])|POSIX$)'
+UNION ALL
+SELECT format('the setting %s of the database%s is not copied. Set it here too.', unnest(setconfig),
+              CASE WHEN setrole <> 0 THEN ' for role ' || setrole::regrole END)
+FROM pg_db_role_setting s JOIN pg_database d ON d.oid = s.setdatabase
+WHERE datname = current_database()
+UNION ALL
+SELECT format('PostgreSQL cannot follow the updates of table %s on the way back, because it has no '
+              'primary key and its column %I has no equality.', c.oid::regclass, attname)
+FROM pg_class c JOIN pg_attribute a ON a.attrelid = c.oid AND NOT attisdropped
+WHERE relkind = 'r' AND atttypid = ANY ('{json,json[],xml,xml[],jsonpath}'::regtype[])
+  AND NOT EXISTS (SELECT FROM pg_index WHERE indrelid = c.oid AND (indisprimary OR indisreplident))
+)";
 
 /// Takes the password out of the URL, since other users can see a program's arguments.
 std::pair<std::string, std::string> SplitPassword(const std::string& url) {
@@ -104,11 +124,19 @@ PgStatus AddObstaclesToFollowing(PgConnection& source, std::vector<std::string>&
   COT_ASSIGN(const std::vector<SourceTable> tables, ListTables(source));
   for (const SourceTable& table : tables) {
     if (table.has_identity || table.unlogged) continue;
+    out.push_back(fmt::format(
+        "TABLE {0}: its updates cannot be followed without a primary key that is neither "
+        "deferrable nor generated. Run there: ALTER TABLE {0} REPLICA IDENTITY FULL",
+        table.name));
+  }
+  COT_ASSIGN(const auto triggers,
+             source.Query("SELECT tgrelid::regclass, quote_ident(tgname) FROM pg_trigger WHERE "
+                          "tgenabled IN ('A', 'R')"));
+  for (const std::vector<std::string>& row : triggers) {
     out.push_back(
-        fmt::format("TABLE {0}: it has no primary key, so the source would refuse its "
-                    "updates once it is published. Run there: ALTER TABLE {0} REPLICA "
-                    "IDENTITY FULL",
-                    table.name));
+        fmt::format("TRIGGER {0} {1}: it would also fire for the imported changes. Run "
+                    "there: ALTER TABLE {0} ENABLE TRIGGER {1}",
+                    row[0], row[1]));
   }
   return {};
 }
@@ -163,6 +191,27 @@ PgResult<std::vector<Definition>> DumpSchema(const DumpOptions& options) {
                          [stage](const Definition& one) { return one.stage == stage; });
   }
   return ordered;
+}
+
+// TRUNCATE and a rewrite hide a table's rows even from older snapshots.
+PgStatus LockTables(PgConnection& source, const std::vector<SourceTable>& tables) {
+  for (const SourceTable& table : tables)
+    COT_TRY(source.Execute(fmt::format("LOCK TABLE ONLY {} IN ACCESS SHARE MODE", table.name)));
+  COT_ASSIGN(const auto changed,
+             source.Query("SELECT oid::regclass FROM pg_class WHERE relkind = 'r' AND relfilenode "
+                          "NOT IN (0, pg_relation_filenode(oid)) AND relpersistence <> 't'"));
+  if (changed.empty()) return {};
+  return std::unexpected(ImportError{
+      .message =
+          fmt::format("source: table {} has just been truncated or rewritten", changed[0][0]),
+      .is_transient = true});
+}
+
+PgResult<std::vector<std::string>> FindWarnings(PgConnection& source) {
+  COT_ASSIGN(const auto rows, source.Query(kWarnings));
+  std::vector<std::string> out;
+  for (const std::vector<std::string>& row : rows) out.push_back(row[0]);
+  return out;
 }
 
 PgResult<std::vector<std::string>> FindObstacles(PgConnection& source, PgConnection& target,

@@ -24,6 +24,10 @@ struct SourceTable {
 /// Those that have rows of their own, without the tables of extensions.
 PgResult<std::vector<SourceTable>> ListTables(PgConnection& source);
 
+/// Keeps the tables as the source's open transaction sees them. The error is transient if one has
+/// already changed.
+PgStatus LockTables(PgConnection& source, const std::vector<SourceTable>& tables);
+
 /// One object of pg_dump's output.
 struct Definition {
   /// Stored, so the numbers never change.
@@ -50,6 +54,9 @@ PgResult<std::vector<Definition>> DumpSchema(const DumpOptions& options);
 PgResult<std::vector<std::string>> FindObstacles(PgConnection& source, PgConnection& target,
                                                  const std::vector<Definition>& definitions,
                                                  bool follows);
+
+/// What will differ after the import, or hinder the way back, each as a line for people.
+PgResult<std::vector<std::string>> FindWarnings(PgConnection& source);
 
 /// What pg_dump's scripts expect of the session that runs them.
 inline constexpr const char* kDefinitionSettings =

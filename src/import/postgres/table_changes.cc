@@ -10,6 +10,13 @@ namespace {
 
 std::string LiteralOf(const Field& value) { return value ? QuoteText(*value) : "NULL"; }
 
+std::size_t BytesOfTuple(const Tuple& row) {
+  constexpr std::size_t kValueBytes = 64;
+  std::size_t bytes = 0;
+  for (const Field& value : row) bytes += kValueBytes + (value ? value->size() : 0);
+  return bytes;
+}
+
 void AppendCopyLine(const Tuple& row, std::string& out) {
   constexpr std::string_view kEscaped = "\\\t\n\r";
   constexpr std::string_view kLetters = "\\tnr";
@@ -47,9 +54,11 @@ std::string TableChanges::KeyOf(const Tuple& row) const {
 }
 
 void TableChanges::Insert(Tuple row) {
-  constexpr std::size_t kValueBytes = 64;
-  for (const Field& value : row) bytes_ += kValueBytes + (value ? value->size() : 0);
-  if (key_.empty()) return keyless_.push_back(std::move(row));
+  bytes_ += BytesOfTuple(row);
+  if (key_.empty()) {
+    ++keyless_[std::move(row)];
+    return;
+  }
   Net& net = by_key_[KeyOf(row)];
   net.row = std::move(row);
 }
@@ -78,7 +87,11 @@ PgStatus TableChanges::Update(const Tuple* before, ChangedRow after) {
 }
 
 PgStatus TableChanges::Delete(const Tuple& before) {
-  if (key_.empty()) return DeleteOneEqual(before);
+  if (key_.empty()) {
+    bytes_ += BytesOfTuple(before);
+    --keyless_[before];
+    return {};
+  }
   const auto [net, is_new] = by_key_.try_emplace(KeyOf(before), Net{.was_stored = true});
   if (!is_new && !net->second.row) return Conflict();
   net->second.row.reset();
@@ -87,21 +100,34 @@ PgStatus TableChanges::Delete(const Tuple& before) {
 }
 
 // Texts are compared, because not every type has an equality, and equal values may differ.
-PgStatus TableChanges::DeleteOneEqual(const Tuple& row) {
-  if (const auto added = std::ranges::find(keyless_, row); added != keyless_.end()) {
-    keyless_.erase(added);
-    return {};
+PgStatus TableChanges::DeleteKeyless() {
+  constexpr std::size_t kBytesForEachScan = 1U << 20;
+  std::string columns;
+  for (const std::string& column : table_.columns)
+    columns += (columns.empty() ? "t." : ", t.") + QuoteName(column);
+  for (auto next = keyless_.begin(); next != keyless_.end();) {
+    std::string gone;
+    std::uint64_t count = 0;
+    for (; next != keyless_.end() && gone.size() < kBytesForEachScan; ++next) {
+      const auto& [row, change] = *next;
+      if (change >= 0) continue;
+      gone += gone.empty() ? "(ROW(" : ",(ROW(";
+      for (std::size_t i = 0; i < row.size(); ++i)
+        gone += fmt::format("{}{}::{}", i == 0 ? "" : ",", LiteralOf(row[i]), table_.types[i]);
+      gone += fmt::format(")::text,{})", -change);
+      count += static_cast<std::uint64_t>(-change);
+    }
+    if (count == 0) break;
+    COT_ASSIGN(
+        const std::uint64_t deleted,
+        target_.Execute(fmt::format(
+            "DELETE FROM ONLY {0} WHERE ctid = ANY (ARRAY(SELECT id FROM (SELECT t.ctid AS id, "
+            "gone.n, row_number() OVER (PARTITION BY gone.line) AS i FROM ONLY {0} t JOIN "
+            "(VALUES {1}) gone (line, n) ON gone.line = ROW({2})::text) found WHERE i <= n))",
+            table_.name, gone, columns)));
+    if (deleted != count) return Conflict();
   }
-  std::string condition = "true";
-  for (std::size_t i = 0; i < row.size(); ++i) {
-    condition += fmt::format(" AND {}::text IS NOT DISTINCT FROM {}::{}::text",
-                             QuoteName(table_.columns[i]), LiteralOf(row[i]), table_.types[i]);
-  }
-  COT_ASSIGN(const std::uint64_t deleted,
-             target_.Execute(fmt::format(
-                 "DELETE FROM ONLY {0} WHERE ctid = (SELECT ctid FROM ONLY {0} WHERE {1} LIMIT 1)",
-                 table_.name, condition)));
-  return deleted == 1 ? PgStatus() : Conflict();
+  return {};
 }
 
 PgStatus TableChanges::DeleteStored() {
@@ -121,12 +147,14 @@ PgStatus TableChanges::DeleteStored() {
 }
 
 PgStatus TableChanges::Flush() {
-  COT_TRY(DeleteStored());
+  COT_TRY(key_.empty() ? DeleteKeyless() : DeleteStored());
   std::string lines;
   for (const auto& [key, net] : by_key_) {
     if (net.row) AppendCopyLine(*net.row, lines);
   }
-  for (const Tuple& row : keyless_) AppendCopyLine(row, lines);
+  for (const auto& [row, change] : keyless_) {
+    for (std::int64_t i = 0; i < change; ++i) AppendCopyLine(row, lines);
+  }
   by_key_.clear();
   keyless_.clear();
   bytes_ = 0;

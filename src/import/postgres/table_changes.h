@@ -1,6 +1,7 @@
 #pragma once
 
 #include <cstddef>
+#include <cstdint>
 #include <map>
 #include <optional>
 #include <string>
@@ -43,7 +44,7 @@ class TableChanges {
   /// As SQL: the key's values in parentheses.
   std::string KeyOf(const Tuple& row) const;
   PgResult<Tuple> CurrentRow(const Tuple& with_key);
-  PgStatus DeleteOneEqual(const Tuple& row);
+  PgStatus DeleteKeyless();
   PgStatus DeleteStored();
   std::unexpected<ImportError> Conflict() const;
 
@@ -52,7 +53,7 @@ class TableChanges {
   std::vector<std::size_t> key_;  // positions of columns
   std::string key_list_;
   std::map<std::string, Net> by_key_;
-  std::vector<Tuple> keyless_;
+  std::map<Tuple, std::int64_t> keyless_;  // how many such rows there are more
   std::size_t bytes_ = 0;
 };
 

@@ -122,6 +122,43 @@ def types_and_objects_move(demo):
     claim_clean(source, target)
 
 
+def a_source_may_change_while_it_is_followed(demo):
+    await_version(connect(url(demo)))
+    source = new_source("moving", """CREATE TABLE a (id int PRIMARY KEY, old int); ALTER DATABASE moving SET TimeZone = 'Asia/Tokyo';
+        CREATE TABLE g (t int, e text, l text GENERATED ALWAYS AS (lower(e)) STORED, PRIMARY KEY (t, l));
+        CREATE TABLE bag AS SELECT i % 3000 AS n FROM generate_series(1, 5000) i; ALTER TABLE bag REPLICA IDENTITY FULL""")
+    done = demo.coterie(*import_words(demo, "moving", "--check"))
+    claim(done.code == 4 and "ALTER TABLE public.g REPLICA IDENTITY FULL" in done.err, "a generated key is no key", done)
+    rows(source, "ALTER TABLE g REPLICA IDENTITY FULL")
+    following = start_following(demo, "moving")
+    try:
+        following.waits_for("caught up", "the import follows")
+        claim("TimeZone=Asia/Tokyo" in following.output(), "it warns of the database's settings", following.output())
+        claim(demo.coterie(*import_words(demo, "moving")).code == 4, "a run without --follow is refused")
+        for statement in ("INSERT INTO g VALUES (1, 'A'), (1, 'B')", "UPDATE bag SET n = n + 1", "INSERT INTO a VALUES (1, 1)",
+                          "ALTER TABLE a RENAME old TO new; INSERT INTO a VALUES (2, 2)", "CREATE TABLE late AS SELECT 1 AS n"):
+            rows(source, statement)
+        claim(following.process.wait(120) == 4 and "table public.a" in following.output(), "only the new name stops it", following.output())
+    finally:
+        following.process.kill()
+    target = connect(url(demo, "moving"))
+    rows(target, "ALTER TABLE a RENAME old TO new; CREATE TABLE late (n int)")
+    does(demo, *import_words(demo, "moving", "--cutover", "--ignore-schema-changes"))
+    tables = ["a", "g", "bag", "late"]
+    claim(contents(target, tables) == contents(source, tables), "everything is equal")
+
+
+def a_table_that_is_truncated_during_a_copy_is_not_taken_for_empty(demo):
+    await_version(connect(url(demo)))
+    source = new_source("emptied", "CREATE TABLE a AS SELECT generate_series(1, 100000) AS n; CREATE TABLE z AS SELECT 1 AS n")
+    with subprocess.Popen([BINARY, *import_words(demo, "emptied")], stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL) as copying:
+        copies = "SELECT 1 FROM pg_stat_activity WHERE query LIKE 'COPY%'"
+        while not rows(source, copies) and copying.poll() is None:
+            time.sleep(0.005)
+        rows(source, "TRUNCATE z; INSERT INTO z VALUES (1)")
+    claim(copying.returncode == 0 and rows(connect(url(demo, "emptied")), "TABLE z") == [(1,)], "the table has its row")
+
+
 def start_pgbench(to):
     return subprocess.Popen([f"{PROGRAMS}/pgbench", "-n", "-c", "2", "-R", "150", "-T", "900", to], stdout=subprocess.DEVNULL,
                             stderr=subprocess.DEVNULL)
@@ -209,5 +246,6 @@ def sample_database_moves_in_and_back(demo):
 if __name__ == "__main__":
     os.environ["PEER_OPTIONS"] = PEER_OPTIONS
     run_beside_postgres()
-    main(obstacles_are_listed_and_nothing_changes, types_and_objects_move, pgbench_moves_in_and_back,
+    main(obstacles_are_listed_and_nothing_changes, types_and_objects_move, a_source_may_change_while_it_is_followed,
+         a_table_that_is_truncated_during_a_copy_is_not_taken_for_empty, pgbench_moves_in_and_back,
          *([sample_database_moves_in_and_back] if "SAMPLE" in os.environ else []), cluster=DemoCluster(nodes=3))
