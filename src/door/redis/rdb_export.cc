@@ -163,7 +163,13 @@ class RdbFileWriter {
     const bool has_dump = door_.ExecutorOf(*FindCommand("DUMP"), KindOf(context_.keyspace->promise),
                                            std::array<std::string_view, 2>{"DUMP", key}) != nullptr;
     Task<RdbResult<std::string>> reading = has_dump ? DumpValue(key) : ReadValue(key);
-    COT_CO_ASSIGN(const std::string value, co_await std::move(reading));
+    RdbResult<std::string> read = co_await std::move(reading);
+    if (!read && read.error().starts_with("-WRONGTYPE")) {
+      co_return RdbRefusal(
+          fmt::format("ERR key '{}' of database {} has a type that cannot be put into an RDB file",
+                      key.substr(0, 100), context_.keyspace->promise.redis_database));
+    }
+    COT_CO_ASSIGN(const std::string value, std::move(read));
     OwnedWords words = {"PTTL", key};
     COT_CO_ASSIGN(const std::string reply, co_await Call(std::move(words)));
     const std::int64_t left_ms = IntegerOf(reply).value_or(-2);

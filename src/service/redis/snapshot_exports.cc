@@ -94,6 +94,12 @@ struct SnapshotExports::Export {
 Status SnapshotExports::Begin(std::uint64_t id, const kv::Store& store,
                               View::Surroundings surroundings) {
   constexpr std::size_t kExportsMax = 8;
+  // Nothing says that a client has gone, so those that have paused make room.
+  if (exports_.size() >= kExportsMax) {
+    std::erase_if(exports_, [this](const auto& one) {
+      return !one.second->is_busy && world_.Now() - one.second->used > 5s;
+    });
+  }
   if (exports_.size() >= kExportsMax)
     return Fail(ErrorCode::kOverloaded, "Too many RDB files are being written.");
   surroundings.counts = nullptr;  // they follow the store, not the snapshot
