@@ -64,6 +64,13 @@ std::optional<Published> PublishedAs(const Catalog& catalog, const catalog::Obje
   return out;
 }
 
+bool IsPublished(const Catalog& catalog, const TablePtr& table) {
+  for (const auto& [oid, object] : catalog.objects()) {
+    if (object->has_publication() && PublishedAs(catalog, *object, table)) return true;
+  }
+  return false;
+}
+
 std::vector<Published> TablesOfPublication(const Catalog& catalog,
                                            const catalog::Object& publication) {
   std::vector<Published> out;

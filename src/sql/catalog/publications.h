@@ -25,6 +25,13 @@ std::vector<ObjectPtr> PublicationMembersOf(const Catalog& catalog, Oid publicat
 /// Whether it is a permanent, logged table of a user.
 bool IsPublishable(const Table& table);
 
+/// Whether any publication publishes its rows.
+bool IsPublished(const Catalog& catalog, const TablePtr& table);
+/// A rewrite of a published table keeps it, and any other new storage changes it.
+inline std::uint32_t OriginalStorageOf(const catalog::Relation& table) {
+  return table.first_storage() != 0 ? table.first_storage() : table.storage();
+}
+
 /// How one publication publishes the rows of a table.
 struct Published {
   TablePtr as;       ///< the table itself, or a partitioned table above it

@@ -1,5 +1,7 @@
 #include "sql/catalog/vector_layout.h"
 
+#include <bit>
+
 #include "base/coding.h"
 #include "sql/catalog/layout.h"
 #include "sql/types/type_methods.h"
@@ -77,6 +79,7 @@ std::string EncodeDirectory(const VectorPartitions& partitions) {
   for (std::uint32_t last = 0; const VectorPartition& one : partitions.all) {
     PutVarint(out, one.id - std::exchange(last, one.id));
     PutVarint(out, one.size);
+    PutFixed32(out, std::bit_cast<std::uint32_t>(one.spread));
   }
   return out;
 }
@@ -88,9 +91,12 @@ SqlResult<VectorPartitions> DecodeDirectory(std::string_view value) {
   for (std::uint32_t id = 0; !value.empty();) {
     const std::optional<std::uint64_t> gap = GetVarint(value);
     const std::optional<std::uint64_t> size = GetVarint(value);
-    if (!gap || !size) return DamagedVectorIndex();
+    if (!gap || !size || value.size() < sizeof(float)) return DamagedVectorIndex();
     id += static_cast<std::uint32_t>(*gap);
-    out.all.push_back({.id = id, .size = static_cast<std::uint32_t>(*size)});
+    out.all.push_back({.id = id,
+                       .size = static_cast<std::uint32_t>(*size),
+                       .spread = std::bit_cast<float>(LoadFixed32(value.data()))});
+    value.remove_prefix(sizeof(float));
   }
   return out;
 }

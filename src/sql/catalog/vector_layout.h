@@ -23,7 +23,7 @@ class VectorKeys {
 
   /// Of VectorPartitions::next_id, which a search compares with its cache.
   std::string Stamp() const { return storage_ + 'v'; }
-  /// Of the partitions' ids and sizes.
+  /// Of the partitions' ids, sizes and spreads.
   std::string Directory() const { return storage_ + 'd'; }
   std::string Centroid(std::uint32_t partition) const;
   /// Followed by an id, it is the key of that entry's code.

@@ -6,6 +6,7 @@
 #include "sql/bind/index_entry.h"
 #include "sql/catalog/building.h"
 #include "sql/catalog/layout.h"
+#include "sql/catalog/publications.h"
 #include "sql/define/definer.h"
 #include "sql/define/indexes/backfill.h"
 #include "sql/define/indexes/exclusion.h"
@@ -98,6 +99,7 @@ Task<SqlStatus> Definer::PlaceAnew(Relation* table) {
   COT_CO_TRY(work_.EndStorage(table->storage()));
   if (table->group_storage() != 0) COT_CO_TRY(work_.EndStorage(table->group_storage()));
   table->set_storage(0);
+  table->clear_first_storage();
   table->set_group_storage(0);
   for (catalog::Index& index : *table->mutable_indexes()) {
     if (index.storage() != 0 && !index.primary()) COT_CO_TRY(work_.EndStorage(index.storage()));
@@ -127,7 +129,11 @@ Task<SqlStatus> Definer::Finish(TablePtr old, Relation table, Todo todo) {
     const TableChange change{old->stored, table, todo.rebuild, verifies};
     COT_CO_TRY(co_await KeepWritersOut(&session_, &work_, change));
   }
-  if (todo.rebuild) COT_CO_TRY(co_await PlaceAnew(&table));
+  if (todo.rebuild) {
+    COT_CO_TRY(co_await PlaceAnew(&table));
+    if (old->stored.first_storage() != 0 || IsPublished(*catalog_, old))
+      table.set_first_storage(OriginalStorageOf(old->stored));
+  }
   COT_CO_TRY(co_await Place(&table));
   COT_CO_TRY(co_await PlaceSequences());  // before its rows draw from one
   const Oid oid = table.oid();
@@ -136,7 +142,9 @@ Task<SqlStatus> Definer::Finish(TablePtr old, Relation table, Todo todo) {
   const TablePtr now = catalog_->Find(oid);
   if (todo.rebuild) {
     COT_CO_TRY(co_await EmptyInlineViews(oid));
+    const bool was_modified = session_.statistics.modified.contains(oid);
     COT_CO_TRY(co_await Refill(std::move(old), now, std::move(todo.values)));
+    if (!was_modified) session_.statistics.modified.erase(oid);
   } else if (!todo.indexes.empty()) {
     COT_CO_TRY(co_await FillIndexes(now, &todo.indexes));
   } else {

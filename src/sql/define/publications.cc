@@ -17,6 +17,7 @@
 #include "sql/state/object_rights.h"
 #include "sql/state/rights.h"
 #include "sql/types/texts.h"
+#include "sql/types/user_types.h"
 
 namespace coterie::sql {
 namespace {
@@ -114,6 +115,13 @@ SqlStatus ReadRowFilter(Definer& definer, const TablePtr& table, const Node* con
   COT_ASSIGN(std::optional<catalog::Bindings> bound,
              definer.Record(table->stored, out->filter(), bind));
   if (bound) *out->mutable_bindings() = std::move(*bound);
+  // Their owners could later make them do anything, also if they are inlined today.
+  for (const catalog::Bindings::Name& name : out->bindings().names()) {
+    const bool has_code = name.kind() == "t" ? IsDomain(name.oid())
+                                             : name.kind() == "f" || name.kind().starts_with('o');
+    if (has_code && name.oid() >= kFirstUserOid)
+      return invalid("User-defined functions, operators and domains are not allowed.");
+  }
   for (const std::string& name : ColumnsIn(out->filter())) {
     const int at = table->ColumnOf(name);
     if (at < 0) return invalid("System columns and whole rows are not allowed.");

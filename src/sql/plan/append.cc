@@ -33,6 +33,11 @@ PlanPtr ScanLike(const PlanPtr& pattern, const TablePtr& table) {
     for (PlanPtr& scan : out->scans) scan = ScanLike(scan, table);
     return out;
   }
+  if (const auto* const extend = dynamic_cast<const Extend*>(pattern.get())) {
+    auto out = std::make_shared<Extend>(*extend);
+    out->inner = ScanLike(out->inner, table);
+    return out;
+  }
   const auto* const scan = dynamic_cast<const TableScan*>(pattern.get());
   if (scan == nullptr || scan->table == table) return pattern;
   auto out = std::make_shared<TableScan>(*scan);

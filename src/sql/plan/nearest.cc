@@ -54,6 +54,20 @@ bool IsDistanceColumn(const logical::Node& node, ColumnId column) {
   });
 }
 
+ExprPtr DistanceWithSubquery(const logical::Node& compute, const Expr& column) {
+  const auto found = std::ranges::find(compute.columns, ColumnOf(column));
+  if (found == compute.columns.end()) return nullptr;
+  const ExprPtr& value = compute.values[static_cast<std::size_t>(found - compute.columns.begin())];
+  const bool is_fixed = !IsVolatile(*value) && !HasSubqueryOver(*value, compute.input()->outputs);
+  return is_fixed && MetricOfCall(*value) ? value : nullptr;
+}
+
+bool HasSubqueryOver(const Expr& e, const ColumnSet& columns) {
+  if (e.query != nullptr && e.query->root->outer.Intersects(columns)) return true;
+  return std::ranges::any_of(e.arguments,
+                             [&](const ExprPtr& one) { return HasSubqueryOver(*one, columns); });
+}
+
 void PushNearestRows(const Sort& sort) {
   if (sort.limit == nullptr || sort.presorted > 0) return;
   const SortKey& key = sort.keys.front();

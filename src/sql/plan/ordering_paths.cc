@@ -156,7 +156,10 @@ Path Search::SortPath(const NodePtr& node, const Goal& goal) {
     below.order = order;
     below.limit = own.limit;
     const bool nearest = below.order[0].approximate = IsNearestSort(*node, own);
-    if (nearest) below.order.resize(1);
+    if (nearest && below.order.size() > 1) {
+      below.order.resize(1);
+      below.limit = nullptr;  // the later keys choose among rows that tie
+    }
     Path ordered = PathOf(node->input(), below);
     const bool usable = ordered.sorted == order.size() ||
                         (ordered.sorted > 0 && (own.limit != nullptr || goal.wanted < best.rows));

@@ -7,6 +7,7 @@
 #include "sql/logical/properties.h"
 #include "sql/logical/session_effects.h"
 #include "sql/plan/costs.h"
+#include "sql/plan/nearest.h"
 #include "sql/plan/search.h"
 #include "sql/state/session_state.h"
 
@@ -133,6 +134,7 @@ Path Search::ComputePath(const NodePtr& node, const Goal& goal) {
   below.needed.Add(ColumnsOf(node->values));
   for (const OrderKey& key : goal.order) {
     ExprPtr value = Substitute(key.value, node->columns, node->values);
+    if (value == nullptr && key.approximate) value = DistanceWithSubquery(*node, *key.value);
     if (value == nullptr) break;
     below.order.push_back({std::move(value), key.descending, key.nulls_first, key.approximate});
   }

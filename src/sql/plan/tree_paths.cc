@@ -12,6 +12,7 @@
 #include "sql/logical/expressions.h"
 #include "sql/plan/costs.h"
 #include "sql/plan/hooks.h"
+#include "sql/plan/nearest.h"
 #include "sql/plan/pruning.h"
 #include "sql/plan/search.h"
 #include "sql/rewrite/rules.h"
@@ -26,17 +27,12 @@ namespace {
 /// columns and indexes are all read like the largest of them.
 constexpr Knob kTablesPlannedApart("sql.partitions_planned_apart", 16, 1);
 
-bool HasSubqueryOver(const Expr& e, const ColumnSet& columns) {
-  if (e.query != nullptr && e.query->root->outer.Intersects(columns)) return true;
-  return std::ranges::any_of(e.arguments,
-                             [&](const ExprPtr& one) { return HasSubqueryOver(*one, columns); });
-}
-
 /// What makes the steps of a tree's scan, once its path is chosen.
 struct TreeScanDraft {
   struct Pattern {
     std::shared_ptr<const logical::Scan> scan;
     Path path;
+    ExprPtr distance{};  ///< by which the members are merged; null: there is none
   };
 
   logical::Scan root;
@@ -45,13 +41,22 @@ struct TreeScanDraft {
   std::shared_ptr<Append> append = std::make_shared<Append>();
   logical::Exprs tested_above{};
   double rows = 0;
+  ColumnId distance = -1;
 
   PlanPtr Build(Layout& layout) const {
     // Locks expect the columns, the key and the table's OID in consecutive places.
     placed.ForEach([&](ColumnId column) { layout.Add(column); });
+    if (distance >= 0) layout.Add(distance);
     for (const Pattern& pattern : patterns) {
       SharePlaces(*pattern.scan, layout);
       append->patterns.push_back(pattern.path.build(layout));
+      if (distance < 0) continue;
+      auto extend = MakeStep<Extend>(pattern.path.rows, pattern.path.cost);
+      extend->inner = std::move(append->patterns.back());
+      extend->values = {layout.Lower(pattern.distance)};
+      extend->first_place = layout.PlaceOf(distance);
+      extend->lazy = true;
+      append->patterns.back() = std::move(extend);
     }
     for (PruningStep& step : append->steps)
       step.keys.bounds.values = layout.Lower(step.keys.bounds.values);
@@ -258,6 +263,13 @@ class TreeScanPlanner {
 
   /// Each member's rows are sorted by the first `sorted` keys. Returns by how many all of them are.
   std::size_t CombineInOrder(const logical::Exprs& partition_key, std::size_t sorted) {
+    if (order_[0].approximate && ColumnOf(*order_[0].value) < 0) {
+      draft_->distance = rewriter_.ids.Take(1);
+      for (TreeScanDraft::Pattern& pattern : draft_->patterns)
+        pattern.distance = OverMember(order_[0].value, *pattern.scan);
+      append_.merge_keys.push_back({.column = draft_->distance, .type = type_oid::kFloat8});
+      return 1;
+    }
     std::size_t matched = 0;
     while (matched < std::min(sorted, partition_key.size()) &&
            order_[matched].descending == order_[0].descending &&

@@ -110,6 +110,14 @@ Path Search::WindowPath(const NodePtr& node, const Goal& goal, const Exprs& test
     }
   }
   if (!ReadsAllBeforeFirstRow(*node)) below.wanted = std::min(goal.wanted, most);
+  // A rank depends only on earlier rows, so a vector index may give just the nearest ones.
+  const auto is_rank = [](const WindowCall& call) {
+    return ReachOf(call) == WindowReach::kNowhere;
+  };
+  if (!below.order.empty() && below.order[0].approximate && node->partition.empty() &&
+      tested_above.empty() && std::ranges::all_of(node->calls, is_rank)) {
+    below.limit = goal.limit;
+  }
   // The sort of OVER () only reads all rows first.
   if (has_sort && rows->keys.empty() && below.wanted != Goal::kAll && !node->is_volatile)
     rows = node->input()->input();

@@ -57,7 +57,11 @@ TableSelection::TableSelection(SessionState& session, CatalogPtr catalog,
   if (publications == nullptr) return;
   std::vector<ObjectPtr>& found = publications_.emplace();
   for (const std::string& name : *publications) {
-    if (ObjectPtr one = FindPublication(*catalog_, name)) found.push_back(std::move(one));
+    if (ObjectPtr one = FindPublication(*catalog_, name)) {
+      found.push_back(std::move(one));
+    } else {
+      missing_ = name;
+    }
   }
 }
 
@@ -95,7 +99,16 @@ SqlResult<ExprPtr> TableSelection::BindFilter(const TablePtr& table,
                                               const catalog::PublicationMember& member) {
   const ScopedAssign<CatalogPtr> then(session_.catalog, catalog_);
   const BindingScope scope(session_, &member.bindings());
-  return Binder(session_, member.filter(), {}).BindOver(table, member.filter(), type_oid::kBool);
+  COT_ASSIGN(
+      ExprPtr filter,
+      Binder(session_, member.filter(), {}).BindOver(table, member.filter(), type_oid::kBool));
+  // It would run with the rights of the consumer.
+  if (HasRoutineCall(*filter) || HasSubquery(*filter) || !IsImmutable(*filter)) {
+    return Refuse("0A000", fmt::format(R"(the row filter of table "{}" uses more than immutable )"
+                                       "built-in functions",
+                                       table->name()));
+  }
+  return filter;
 }
 
 SqlResult<std::optional<SelectedTable>> TableSelection::Choose(const TablePtr& table) {
@@ -107,6 +120,9 @@ SqlResult<std::optional<SelectedTable>> TableSelection::Choose(const TablePtr& t
     out.truncates = true;
     return out;
   }
+  // To go on would confirm changes that the consumer never gets.
+  if (missing_ && IsPublishable(*table))
+    return Refuse("42704", fmt::format("publication \"{}\" does not exist", *missing_));
   std::vector<std::pair<const catalog::Publication*, Published>> all;
   for (const ObjectPtr& publication : *publications_) {
     if (std::optional<Published> one = PublishedAs(*catalog_, *publication, table))
@@ -150,7 +166,8 @@ Task<SqlResult<std::optional<SentRow>>> TableSelection::Select(const SelectedTab
   Row row = version->missing;
   COT_CO_TRY(DecodeValues(version->types, stored, row));
   const Table& shown = *selected->relation->table;
-  // A partition has the columns of its root in an order of its own, and a rewrite may change types.
+  // A partition has the columns of its root in an order of its own. One that is truncated may
+  // also have been given other types.
   std::vector<Oid> types = shown.types;
   bool is_retyped = false;
   if (version != &shown) {
@@ -165,7 +182,7 @@ Task<SqlResult<std::optional<SentRow>>> TableSelection::Select(const SelectedTab
     row = std::move(mapped);
     is_retyped = types != shown.types;
   }
-  // Only deletes have other types. One too many finds no row at the subscriber, which is harmless.
+  // Only the deletes of a truncated partition have other types, and all of its rows must go.
   if (const std::vector<ExprPtr>& filters = selected->of(action).filters;
       !filters.empty() && !is_retyped) {
     Row results;

@@ -36,14 +36,15 @@ struct SelectedTable {
 /// Which tables, columns and rows a consumer's publications select in one version of the catalog.
 class TableSelection {
  public:
-  /// `publications` null: all tables. One that does not exist in `catalog` selects nothing.
+  /// `publications` null: all tables.
   TableSelection(SessionState& session, CatalogPtr catalog,
                  const std::vector<std::string>* publications);
 
   const CatalogPtr& catalog() const { return catalog_; }
   const CatalogNames& names() const { return names_; }
 
-  /// Null: it is not published. Error: 0A000, two publications have different columns of it.
+  /// Null: it is not published. Errors: 42704, a publication does not exist; 0A000, two have
+  /// different columns of it, or a filter has come to call a routine.
   SqlResult<const SelectedTable*> Find(const TablePtr& table);
 
   /// A stored row as the consumer sees it; nullopt: the filters of `action` leave it out. `stored`
@@ -61,6 +62,7 @@ class TableSelection {
   const CatalogPtr catalog_;
   const CatalogNames names_;
   std::optional<std::vector<ObjectPtr>> publications_;
+  std::optional<std::string> missing_;  // a publication that the catalog lacks
   std::map<Oid, std::optional<SelectedTable>> tables_;
   std::map<Oid, SentRelation> relations_;
   Work work_;  // never opened

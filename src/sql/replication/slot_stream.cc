@@ -30,7 +30,7 @@ class SlotStream final : public ChangeStream {
         context_(session.MakeContext()),
         style_(context_->call.style),
         // A function that only peeks must leave the slot where it is.
-        unconfirmed_end_(end_ != 0 ? UINT64_MAX : 0) {}
+        unconfirmed_end_(end_ != 0 ? UINT64_MAX : request.start) {}
 
   Task<SqlStatus> Open(const StreamRequest* request) {
     COT_CO_ASSIGN(plugin_, NewOutputPlugin(slot_.record().plugin(), request->options));

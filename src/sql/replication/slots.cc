@@ -31,8 +31,10 @@ constexpr Duration kHoldMovesEvery = 60s;
 /// Nothing releases the hold of a temporary slot whose node has failed, so it soon expires.
 constexpr Duration kTemporaryHoldLease = 300s;
 
-/// pg_locks shows an advisory lock by its first nine bytes. No function takes one with this digit.
-std::string LockOfSlot(const std::string& name) { return fmt::format("3{:8}", name); }
+/// pg_locks shows an advisory lock by its first nine bytes.
+std::string LockOfSlot(const std::string& name) {
+  return fmt::format("{}{:8}", kSlotLockKind, name);
+}
 
 std::uint64_t IdentityOf(const Database& database) {
   const node::View view = database.host.services->directory->Find(database.keyspace());

@@ -4,6 +4,7 @@
 #include <bit>
 
 #include "sql/catalog/layout.h"
+#include "sql/catalog/publications.h"
 #include "sql/state/session_state.h"
 
 namespace coterie::sql {
@@ -45,8 +46,15 @@ SqlResult<CatalogPtr> TransactionBuffer::CatalogAfter() {
   entries_.clear();
   for (TableChanged& one : after_->TablesChangedSince(*before_)) {
     if (one.is == nullptr || !one.is->is_table()) continue;
-    if (one.was == nullptr || one.was->stored.storage() != one.is->stored.storage())
-      replaced_[one.is->oid()] = one;
+    const Oid oid = one.is->oid();
+    if (one.was == nullptr ||
+        OriginalStorageOf(one.was->stored) != OriginalStorageOf(one.is->stored)) {
+      replaced_[oid] = one;
+    } else if (one.was->stored.storage() != one.is->stored.storage()) {
+      rewritten_.insert(oid);
+    } else {
+      passes_values_.insert(oid);  // the entries of a new or rebuilt index would not show it
+    }
   }
   return after_;
 }
@@ -81,7 +89,8 @@ SqlStatus TransactionBuffer::Add(feed::Change& change, TableSelection& selection
     storage_ = storage;
     table_ = after_->TableOfStorage(storage);
   }
-  if (table_ == nullptr || !table_->is_table() || replaced_.contains(table_->oid())) return {};
+  if (table_ == nullptr || !table_->is_table()) return {};
+  if (replaced_.contains(table_->oid()) || rewritten_.contains(table_->oid())) return {};
   if (table_->stored.storage() != storage_) {
     NoteIndexChange(*table_, storage_, change);
     return {};

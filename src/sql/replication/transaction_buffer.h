@@ -36,8 +36,9 @@ class TransactionBuffer {
   SqlStatus Add(feed::Change& change, TableSelection& selection);
   runtime::Task<SqlStatus> Write() { return file_.Write(); }
 
-  /// The tables that have a new storage: by CREATE, TRUNCATE or a rewrite. Their rows are not among
-  /// the changes, because a new storage is mostly filled outside its transaction.
+  /// The tables that have a new storage: by CREATE, TRUNCATE or a rewrite while they were not
+  /// published. Their rows are not among the changes, because a new storage is mostly filled
+  /// outside its transaction.
   const std::map<Oid, TableChanged>& replaced() const { return replaced_; }
   /// Whether one updated row of the table may take a unique value that another gives up.
   bool PassesUniqueValues(const Table& table) const;
@@ -63,6 +64,7 @@ class TransactionBuffer {
   std::vector<Oid> changed_;  // not in after_ yet
   std::vector<std::optional<std::string>> entries_;
   std::map<Oid, TableChanged> replaced_;
+  std::set<Oid> rewritten_;  // nothing is sent of them
   std::uint64_t keys_ = 0;
   std::uint32_t storage_ = 0;  // of the last change
   TablePtr table_;             // that has it

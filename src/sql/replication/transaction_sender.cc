@@ -32,18 +32,6 @@ SqlResult<bool> ChangesUniqueValue(const Table& table, std::string_view before,
   return false;
 }
 
-/// Whether a table with a new storage was rewritten for its definition, and not truncated.
-bool WasRewritten(const TableChanged& table) {
-  const auto key_of = [](const Table& one) {
-    return one.primary() == nullptr ? Oid{0} : one.primary()->oid();
-  };
-  const auto is_same = [](const catalog::Column& a, const catalog::Column& b) {
-    return a.type() == b.type() && a.modifier() == b.modifier();
-  };
-  return key_of(*table.was) != key_of(*table.is) ||
-         !std::ranges::equal(table.was->stored.columns(), table.is->stored.columns(), is_same);
-}
-
 class TransactionSender {
  public:
   TransactionSender(SendingParts parts, TransactionLsns lsns)
@@ -192,8 +180,7 @@ class TransactionSender {
     COT_CO_ASSIGN(const auto new_row,
                   co_await selection_.Select(table, version, RowAction::kUpdate, after));
     bool splits = !old_row || !new_row;
-    if (!splits && transaction_.PassesUniqueValues(*version) &&
-        table->of(RowAction::kDelete).published && table->of(RowAction::kInsert).published) {
+    if (!splits && transaction_.PassesUniqueValues(*version)) {
       COT_CO_ASSIGN(splits, ChangesUniqueValue(*version, before, after));
     }
     if (!splits && old_row && new_row) co_return SendChange(*table, &*old_row, &*new_row);
@@ -223,19 +210,15 @@ class TransactionSender {
   }
 
   /// Removes the old rows of replaced tables. A subscriber cannot truncate one partition of a root
-  /// that it knows, nor a table that others reference, so their rows are deleted one by one.
+  /// that it knows, so those rows are deleted one by one.
   Task<SqlStatus> SendRemovals() {
     std::vector<const SentRelation*> truncated;
     std::vector<std::pair<const SelectedTable*, const Table*>> deleted;
     for (const auto& [oid, table] : transaction_.replaced()) {
       COT_CO_ASSIGN(const SelectedTable* const selected, selection_.Find(table.is));
-      if (selected == nullptr || table.was == nullptr) continue;
-      // The rows of a rewritten table are inserted again, whether or not truncations are published.
-      const bool rewritten = WasRewritten(table);
-      if (rewritten ? !selected->of(RowAction::kInsert).published : !selected->truncates) continue;
+      if (selected == nullptr || table.was == nullptr || !selected->truncates) continue;
       const TablePtr& shown = selected->relation->table;
-      const bool referenced = rewritten && TreeIsReferenced(*selection_.catalog(), shown);
-      if (referenced || !transaction_.replaced().contains(shown->oid())) {
+      if (!transaction_.replaced().contains(shown->oid())) {
         deleted.emplace_back(selected, table.was.get());
       } else if (shown->oid() == oid && (!shown->is_partitioned() || HasPartitionsAs(*selected))) {
         truncated.push_back(selected->relation);

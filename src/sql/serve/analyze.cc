@@ -157,10 +157,6 @@ Task<SqlResult<CommandAnswer>> RunVacuum(SqlSession* session, StatementPtr state
   COT_CO_ASSIGN(std::vector<AnalysisRequest> requests, VacuumedTables(state, *statement, analyze));
   for (AnalysisRequest& request : requests) {
     const Table& table = *request.table;
-    for (const catalog::Index& index : table.stored.indexes()) {
-      if (s.is_vacuumcmd != 0 && MetricOfIndex(index))
-        co_await state.database.vector_indexes().CatchUp(&state, index.storage());
-    }
     // PostgreSQL allows only the owner. Earlier releases allowed readers, and that stays.
     if (!CheckOwner(state, table) && !CurrentActor(state)->Owns(kDatabaseOwnerRole) &&
         !HasAnyPrivilege(state, table, privilege::kSelect)) {
@@ -168,7 +164,13 @@ Task<SqlResult<CommandAnswer>> RunVacuum(SqlSession* session, StatementPtr state
                                .message = fmt::format(
                                    "skipping \"{}\": only its owner and its readers can analyze it",
                                    table.name())});
-    } else if (analyze && table.is_table() && !table.is_system()) {
+      continue;
+    }
+    for (const catalog::Index& index : table.stored.indexes()) {
+      if (s.is_vacuumcmd != 0 && MetricOfIndex(index))
+        co_await state.database.vector_indexes().CatchUp(&state, index.storage());
+    }
+    if (analyze && table.is_table() && !table.is_system()) {
       const std::size_t held = session->schema_locks().held().size();
       COT_CO_ASSIGN(request.table, co_await LockAnalyzedTable(session, &s, request.table));
       if (request.table != nullptr)

@@ -81,6 +81,22 @@ std::string RulesIn(const Catalog& catalog, Oid oid) {
   return out;
 }
 
+// A rewrite is not replicated, and its rows cannot be told from the transaction's other changes.
+SqlStatus CheckRewritesOfPublishedTables(const SessionState& session, const Work& work) {
+  for (const Oid oid : session.statistics.modified) {
+    const TablePtr table = session.catalog->Find(oid);
+    const std::uint32_t first = table == nullptr ? 0 : table->stored.first_storage();
+    if (first == 0 || work.HasBegun(first) || !work.HasBegun(table->stored.storage())) continue;
+    return std::unexpected(
+        SqlError{.state = "0A000",
+                 .message = fmt::format("cannot both rewrite published table \"{}\" and change its "
+                                        "rows in one transaction",
+                                        table->name()),
+                 .hint = "Run ALTER TABLE in a transaction of its own."});
+  }
+  return {};
+}
+
 }  // namespace
 
 SqlStatus SqlSession::CheckWrittenTables(const Work& work, const Catalog& now) {
@@ -192,6 +208,7 @@ Task<SqlStatus> SqlSession::RunBeforeCommit() {
     if (state_.cursors.empty()) break;
     COT_CO_ASSIGN(more, co_await HoldDeclaredCursors(&state_));
   }
+  if (state_.catalog_changed) COT_CO_TRY(CheckRewritesOfPublishedTables(state_, *work_));
   if (state_.temporary.empty()) co_return SqlStatus();
   co_return co_await SettleTemporary(work_.get());
 }

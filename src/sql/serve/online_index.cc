@@ -10,6 +10,7 @@
 #include "sql/bind/binder.h"
 #include "sql/catalog/building.h"
 #include "sql/catalog/layout.h"
+#include "sql/catalog/vector_layout.h"
 #include "sql/define/definer.h"
 #include "sql/define/indexes/backfill.h"
 #include "sql/run/large_rows.h"
@@ -18,6 +19,7 @@
 #include "sql/scoped_assign.h"
 #include "sql/serve/schema_change.h"
 #include "sql/state/rights.h"
+#include "sql/state/vector_indexes.h"
 
 namespace coterie::sql {
 
@@ -115,6 +117,8 @@ Task<SqlStatus> FillSome(SqlSession* session, Build* build) {
   COT_CO_TRY(co_await work.Commit());
   build->step_rows = items.size();
   build->done = items.size() < static_cast<std::uint32_t>(kRowsAtOnce.value());
+  if (build->done && MetricOfIndex(*found.index))
+    co_await state.database.vector_indexes().CatchUp(&state, found.index->storage());
   if (!keys.empty()) build->next = keys.back().substr(table.prefix.size()) + '\0';
   co_return SqlStatus();
 }

@@ -313,7 +313,7 @@ Task<void> AdvisoryLocks::GiveAll(SessionState* session, bool transaction, std::
   std::vector<std::pair<std::string, Mode>> changed;
   for (auto& [lock, held] : session->advisory) {
     const Mode before = ModeOf(*session, lock);
-    if (!transaction) held.session = {};
+    if (!transaction && !lock.starts_with(kSlotLockKind)) held.session = {};
     for (std::size_t shared = 0; transaction && shared < held.serial.size(); ++shared) {
       if (held.serial[shared] > after) held.transaction[shared] = 0;
     }

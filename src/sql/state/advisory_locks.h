@@ -86,6 +86,9 @@ class AdvisoryLocks {
   runtime::Scope scope_;
 };
 
+/// Begins the lock of a replication slot. No function takes or releases such a lock.
+inline constexpr char kSlotLockKind = '3';
+
 /// Whether a session of any node holds the lock. `now`: as timestamptz.
 runtime::Task<Result<bool>> IsAdvisoryLockHeld(node::RangeTransaction* transaction,
                                                std::string lock, std::int64_t now);

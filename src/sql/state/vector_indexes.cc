@@ -84,9 +84,10 @@ void VectorIndexes::Wake(std::uint32_t storage) {
 
 Task<void> VectorIndexes::CatchUp(SessionState* session, std::uint32_t storage) {
   Wake(storage);
-  const std::uint64_t rounds = runs_[storage].rounds;
+  // A round that has begun may have read before the caller's commit.
+  const std::uint64_t rounds = runs_[storage].begun + 1;
   for (auto run = runs_.find(storage); run != runs_.end(); run = runs_.find(storage)) {
-    if (run->second.rounds != rounds || !session->CheckRunning()) break;
+    if (run->second.rounds >= rounds || !session->CheckRunning()) break;
     run->second.hurried = true;
     co_await runtime::Sleep(database_.world().executor(), kIndexerPoll);
   }
@@ -105,6 +106,7 @@ Task<void> VectorIndexes::RunJob(std::uint32_t storage) {
     job.Idle({});
     for (const Instant start = world.Now() + kIndexerDelay; !run.hurried && world.Now() < start;)
       co_await runtime::Sleep(world.executor(), 5 * kIndexerPoll);
+    ++run.begun;
     while (database_.CheckExists() && !database_.host.being_restored() && failures < kFailuresMax) {
       const SqlResult<IndexerStep> step = co_await RunIndexerStep(&database_, storage);
       failures = step ? 0 : failures + 1;

@@ -49,6 +49,7 @@ class VectorIndexes {
   struct Run {
     bool woken = true;
     bool hurried = false;
+    std::uint64_t begun = 0;   ///< rounds
     std::uint64_t rounds = 0;  ///< how often it has caught up or failed
   };
 

@@ -27,7 +27,7 @@ constexpr auto kDomainBases = [] {
        kJsonpath, kTsvector, kTsquery, kRegconfig, kRegdictionary, kRegcollation, kCitext, kHstore,
        kLtree, kLquery, kLtxtquery,
        // pg_snapshot and txid_snapshot
-       5038, 2970});
+       5038, 2970, kVector, kHalfvec, kSparsevec});
 }();
 constexpr unsigned kDomainCodeShift = 21;
 constexpr std::uint32_t kDomainSerials = 1U << (kDomainCodeShift - 1);

@@ -32,16 +32,19 @@ def publications_are_defined_alike(pair):
     pair.prepare("CREATE SCHEMA s", "CREATE TABLE a (id int PRIMARY KEY, v text, g int GENERATED ALWAYS AS (id) STORED)",
                  "CREATE TABLE s.b (id int)", "CREATE TABLE child () INHERITS (s.b)", "CREATE UNLOGGED TABLE u (id int)",
                  "CREATE VIEW w AS SELECT 1", "CREATE TABLE p (id int PRIMARY KEY) PARTITION BY RANGE (id)",
-                 "CREATE TABLE p1 PARTITION OF p FOR VALUES FROM (0) TO (9)")
+                 "CREATE TABLE p1 PARTITION OF p FOR VALUES FROM (0) TO (9)", "CREATE DOMAIN d AS int",
+                 "CREATE FUNCTION inlined(int) RETURNS bool IMMUTABLE LANGUAGE sql AS 'SELECT true'")
     for text in ["CREATE PUBLICATION every FOR ALL TABLES", "CREATE PUBLICATION every", "CREATE PUBLICATION one FOR TABLE u",
                  "CREATE PUBLICATION one FOR TABLE w", "CREATE PUBLICATION one FOR TABLE nothing", "CREATE PUBLICATION one FOR TABLE a (g)",
                  "CREATE PUBLICATION one FOR TABLE a (id, id)", "CREATE PUBLICATION one FOR TABLE a WHERE (random() > 0)",
                  "CREATE PUBLICATION one FOR TABLE p WHERE (id > 0)", "CREATE PUBLICATION one WITH (publish = 'all')",
+                 "CREATE PUBLICATION one FOR TABLE a WHERE (inlined(id))", "CREATE PUBLICATION one FOR TABLE a WHERE (id::d > 0)",
                  "CREATE PUBLICATION one WITH (colour = 1)", "CREATE PUBLICATION one FOR TABLES IN SCHEMA pg_catalog",
                  "CREATE PUBLICATION one FOR TABLE a (v, id) WHERE (id > 3), s.b, p WITH (publish = 'insert, update')",
                  "CREATE PUBLICATION root FOR TABLE p WITH (publish_via_partition_root)", "CREATE PUBLICATION of_s FOR TABLES IN SCHEMA s",
                  "ALTER PUBLICATION every ADD TABLE a", "ALTER PUBLICATION one ADD TABLE a", "ALTER PUBLICATION of_s DROP TABLE a",
-                 "ALTER PUBLICATION one DROP TABLE child", "ALTER TABLE a RENAME id TO key", "ALTER TABLE a DROP COLUMN v",
+                 "ALTER TABLE a SET UNLOGGED", "ALTER PUBLICATION one DROP TABLE child", "ALTER TABLE a RENAME id TO key",
+                 "ALTER TABLE a DROP COLUMN v",
                  "ALTER PUBLICATION root RENAME TO one", "ALTER PUBLICATION root RENAME TO via", "COMMENT ON PUBLICATION via IS 'x'",
                  "ALTER PUBLICATION via SET (publish = 'delete')", "ALTER PUBLICATION via OWNER TO postgres", "dump",
                  "DROP TABLE s.b CASCADE", "DROP SCHEMA s", "ALTER PUBLICATION one SET TABLE a", "DROP PUBLICATION nothing",
@@ -136,7 +139,11 @@ def a_subscriber_stays_equal(pair):
     write(500)
     tables = ["parent", "kid", "bag", "shown", "whole"]
     await_equal(ours, theirs, tables, "the subscriber has the drawn transactions")
-    for statement in ("ALTER TABLE parent ALTER t TYPE varchar(5) USING left(t, 5)",
+    rewrite = "ALTER TABLE parent ALTER t TYPE varchar(5) USING left(t, 5)"
+    for both in (f"{rewrite}; UPDATE parent SET t = 'y'", f"UPDATE parent SET t = 'y'; {rewrite}"):
+        claim(state_of(ours, both) == "0A000", "a rewrite cannot hide other changes of its table", both)
+    rows(theirs, rewrite)
+    for statement in (f"{rewrite}; INSERT INTO bag VALUES (7)",
                       "INSERT INTO bag SELECT i, '1' FROM generate_series(9, 12008) i",
                       "ALTER TABLE whole ALTER n TYPE numeric", "DELETE FROM kid", "TRUNCATE bag",
                       "INSERT INTO parent SELECT i, -i * 1000 FROM generate_series(1000, 31000) i", "DELETE FROM parent WHERE id > 1000"):
@@ -152,6 +159,39 @@ def a_subscriber_stays_equal(pair):
     claim(rows(ours, "SELECT * FROM pg_replication_slots") == [], "DROP SUBSCRIPTION drops its slot")
 
 
+def only_published_changes_arrive(pair):
+    """A subscriber of Coterie is compared with one of PostgreSQL."""
+    await_version(pair.ours)
+    schema = "CREATE TABLE a (id int PRIMARY KEY, u int UNIQUE, n int)"
+    for name in ("origin", "of_theirs", "of_ours"):
+        rows(connect(peer_url()), f"CREATE DATABASE {name}")
+    publishers = [url(pair.demo), peer_url("origin")]
+    subscribers = [connect(peer_url(name)) for name in ("of_ours", "of_theirs")]
+    for publisher, subscriber in zip(publishers, subscribers, strict=True):
+        session = connect(publisher)
+        rows(session, f"{schema}; CREATE PUBLICATION archive FOR TABLE a WITH (publish = 'insert, update')")
+        rows(session, "SELECT pg_create_logical_replication_slot('archive', 'pgoutput')")
+        rows(subscriber, schema)
+        rows(subscriber, "CREATE SUBSCRIPTION archive CONNECTION %s PUBLICATION archive WITH (create_slot = false, copy_data = false)",
+             publisher)
+        for statement in ("INSERT INTO a VALUES (1, 1, 1), (2, 2, 2), (3, 3, 3)", "DELETE FROM a WHERE id = 3",
+                          "ALTER TABLE a ALTER n TYPE int USING n * 10", "UPDATE a SET u = 4 WHERE id = 2; UPDATE a SET u = 2 WHERE id = 1",
+                          "UPDATE a SET u = 5 WHERE id = 2; UPDATE a SET u = 4 WHERE id = 1; REINDEX TABLE a",
+                          "TRUNCATE a; INSERT INTO a VALUES (9, 9, 9)"):
+            rows(session, statement)
+        wait_for("the last row arrives", lambda one=subscriber: rows(one, "SELECT 1 FROM a WHERE id = 9"), evidence=peer_log)
+        rows(subscriber, "DROP SUBSCRIPTION archive")
+        rows(session, "SELECT pg_create_logical_replication_slot('gap', 'pgoutput')")
+        for statement in ("ALTER PUBLICATION archive RENAME TO other", "INSERT INTO a VALUES (10)",
+                          "ALTER PUBLICATION other RENAME TO archive"):
+            rows(session, statement)
+        state = state_of(session, "SELECT pg_logical_slot_peek_binary_changes('gap', NULL, NULL, 'proto_version', '1', "
+                                  "'publication_names', 'archive')")
+        claim(state == "42704", "a change is not skipped while its publication is missing", state)
+        rows(session, "SELECT pg_drop_replication_slot('gap'); DROP PUBLICATION archive; DROP TABLE a")
+    await_equal(*subscribers, ["a"], "both subscribers have the same rows")
+
+
 def slots_have_one_reader_and_an_exact_snapshot(pair):
     plain = connect(url(pair.demo))
     await_version(plain)
@@ -161,6 +201,7 @@ def slots_have_one_reader_and_an_exact_snapshot(pair):
     rows(plain, "INSERT INTO seen VALUES (2)")
     dump = program("pg_dump", "--snapshot", snapshot, "--data-only", "--inserts", "-t", "seen", url(pair.demo))
     claim(re.findall(r"VALUES \((\d)\)", dump) == ["1"], "the slot's snapshot ends where its changes begin", dump)
+    rows(first, "SELECT pg_advisory_unlock_all()")
     changes = rows(first, "SELECT data FROM pg_logical_slot_peek_changes('brief', NULL, NULL) WHERE data LIKE 'table%'")
     claim(changes == [("table public.seen: INSERT: id[integer]:2",)], "the slot has only the later row", changes)
     for command, state in (("START_REPLICATION SLOT brief LOGICAL 0/0", "55006"), ("DROP_REPLICATION_SLOT brief", "55006"),
@@ -187,5 +228,5 @@ def slots_have_one_reader_and_an_exact_snapshot(pair):
 if __name__ == "__main__":
     os.environ["PEER_OPTIONS"] = PEER_OPTIONS
     run_beside_postgres()
-    main(publications_are_defined_alike, changes_are_decoded_alike, a_subscriber_stays_equal, slots_have_one_reader_and_an_exact_snapshot,
-         cluster=Pair())
+    main(publications_are_defined_alike, changes_are_decoded_alike, a_subscriber_stays_equal, only_published_changes_arrive,
+         slots_have_one_reader_and_an_exact_snapshot, cluster=Pair())

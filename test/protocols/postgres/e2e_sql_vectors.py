@@ -133,6 +133,63 @@ def an_index_follows_its_rows(demo):
     claim(read < 10, "the entries of deleted rows are gone", read)
 
 
+def usual_queries_use_the_index(demo):
+    connection, vectors = session(demo), Clusters(6)
+    rows(connection, f"""CREATE DOMAIN embedding AS vector({DIMENSIONS});
+        CREATE TABLE whole (id int PRIMARY KEY, v embedding); CREATE TABLE parted (LIKE whole INCLUDING ALL) PARTITION BY HASH (id);
+        CREATE TABLE part0 PARTITION OF parted FOR VALUES WITH (MODULUS 2, REMAINDER 0);
+        CREATE TABLE part1 PARTITION OF parted FOR VALUES WITH (MODULUS 2, REMAINDER 1)""")
+    fill(connection, "whole", vectors, range(ROWS))
+    rows(connection, "INSERT INTO parted TABLE whole")
+    query = f"'{vectors.draw()}'"
+    queries = ["SELECT id FROM whole WHERE id != 1 ORDER BY v <-> (SELECT v FROM whole WHERE id = 1) LIMIT 5",
+               f"SELECT id, rank() OVER (ORDER BY v <-> {query}) FROM whole ORDER BY v <-> {query} LIMIT 20",
+               f"SELECT id, tableoid::regclass FROM parted ORDER BY v <-> {query} LIMIT 10 OFFSET 2"]
+    exact = [rows(connection, one) for one in queries]
+    for table in ("whole", "parted"):
+        rows(connection, f"CREATE INDEX ON {table} USING hnsw (v vector_l2_ops); ANALYZE {table}")
+    for one, expected in zip(queries, exact, strict=True):
+        claim(rows(connection, one) == expected, "the index gives the same rows", one)
+        read, _ = work_of(demo, connection, one)
+        claim(read < ROWS * 2 / 3, "it reads a part of the index", one, read, rows(connection, "EXPLAIN " + one))
+    claim(state_of(connection, "ALTER TABLE whole ALTER v TYPE vector(3072) USING NULL") == "54000", "an index limits the dimensions")
+
+
+def rows_at_nearly_equal_distances_are_told_apart(demo):
+    connection = session(demo)
+    rows(connection, "CREATE TABLE tied AS SELECT i AS id, abs(i - 1500) AS k, '[1]'::vector AS v FROM generate_series(1, 3000) i")
+    nested = value(connection, "SELECT id FROM (SELECT id, k, v <-> '[0]' d FROM tied ORDER BY d) s ORDER BY d, k LIMIT 1")
+    claim(nested == 1500, "a later key chooses among all rows that tie", nested)
+    # The rows differ by much less than the step of their codes.
+    rows(connection, """CREATE TABLE places (id int PRIMARY KEY, v vector(3)); INSERT INTO places
+        SELECT i, ARRAY[40.7 + i % 20 / 200.0, -74 + i / 20 % 20 / 200.0, i / 400 / 200.0] FROM generate_series(0, 7999) i;
+        CREATE INDEX ON places USING hnsw (v vector_l2_ops); SET enable_seqscan = off""")
+    for n, vector in rows(connection, "SELECT id, v FROM places WHERE id % 797 = 7"):
+        claim(value(connection, f"SELECT id FROM places ORDER BY v <-> '{vector}' LIMIT 1") == n, "a row finds itself", n)
+    found = rows(connection, "SELECT id FROM places ORDER BY v <-> '[40.7,-74,0]' LIMIT 9000")
+    claim(sorted(found) == [(n,) for n in range(8000)], "rows that had to wait come once", len(found))
+
+
+def a_row_that_is_deleted_during_a_build_may_come_back(demo):
+    connection, holder = session(demo), session(demo)
+    rows(connection, "CREATE TABLE back (id int PRIMARY KEY, v vector(2))")
+    rows(connection, "INSERT INTO back SELECT i, ARRAY[i, i] FROM generate_series(1, 1200) i")
+    rows(holder, "BEGIN; SELECT 1 FROM back WHERE id = 1 FOR UPDATE")
+    build = threading.Thread(target=rows, args=(session(demo), "CREATE INDEX CONCURRENTLY ON back USING hnsw (v vector_l2_ops)"))
+    build.start()
+    wait_for("the build has begun", lambda: value(connection, "SELECT to_regclass('back_v_idx')"))
+    rows(connection, "DELETE FROM back WHERE id = 1100")
+    for vector in ("[0,0]", "[1101,1101]"):
+        rows(connection, f"UPDATE back SET v = '{vector}' WHERE id = 1101")
+    rows(holder, "COMMIT")
+    build.join()
+    rows(connection, "INSERT INTO back VALUES (1100, '[1100,1100]')")
+    rows(connection, "VACUUM back")
+    rows(connection, "SET enable_seqscan = off")
+    claim(len(rows(connection, "SELECT id FROM back ORDER BY v <-> '[0,0]' LIMIT 9000")) == 1200, "the index has every row")
+    claim(value(connection, "SELECT id FROM back ORDER BY v <-> '[1101,1101]' LIMIT 1") == 1101, "a row is found by its last vector")
+
+
 def writers_never_conflict_with_the_indexer(demo):
     connection, vectors, failures = session(demo), Clusters(5), []
     rows(connection, f"CREATE TABLE busy (id int PRIMARY KEY, v vector({DIMENSIONS}))")
@@ -168,5 +225,5 @@ def writers_never_conflict_with_the_indexer(demo):
 
 if __name__ == "__main__":
     main(shards_send_only_the_nearest_rows, each_index_finds_the_nearest_rows, an_index_follows_its_rows,
-         writers_never_conflict_with_the_indexer,
-         cluster=DemoCluster(nodes=1))
+         usual_queries_use_the_index, rows_at_nearly_equal_distances_are_told_apart, a_row_that_is_deleted_during_a_build_may_come_back,
+         writers_never_conflict_with_the_indexer, cluster=DemoCluster(nodes=1))

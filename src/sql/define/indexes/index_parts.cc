@@ -283,6 +283,9 @@ SqlStatus RenewOperatorClasses(Definer& definer, catalog::Relation* table) {
         type = value->type;
       }
       COT_TRY(RenewOperatorClass(definer, index, type, &part));
+      if (!IsVectorMethod(index.method()) || part.column() == 0) continue;
+      const std::int32_t modifier = table->columns(static_cast<int>(part.column()) - 1).modifier();
+      if (modifier >= 0) COT_TRY(CheckIndexedDimensions(index, type, modifier));
     }
   }
   return {};

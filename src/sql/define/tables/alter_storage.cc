@@ -8,6 +8,7 @@
 
 #include "sql/catalog/definitions.h"
 #include "sql/catalog/index_classes.h"
+#include "sql/catalog/publications.h"
 #include "sql/catalog/tablespaces.h"
 #include "sql/define/clauses.h"
 #include "sql/define/tables/table_commands.h"
@@ -212,6 +213,11 @@ SqlStatus AlterPersistence(const AlterCommand& c) {
                                        table.name()));
   }
   if (table.unlogged() == unlogged || table.has_partition_key()) return {};
+  if (unlogged && !PublicationMembersOf(c.definer().current(), c.table).empty()) {
+    return Refuse("55000", fmt::format("cannot change table \"{}\" to unlogged because it is part "
+                                       "of a publication",
+                                       table.name()));
+  }
   COT_TRY(CheckPersistenceOfKeys(c, unlogged));
   table.set_unlogged(unlogged);
   for (const TablePtr& sequence : SequencesOf(c.definer().current(), c.table))

@@ -94,6 +94,7 @@ Task<SqlStatus> RowFetcher::Next(std::span<const Row> bases, Rows* out) {
       if (!passed()) continue;
     }
     if (join_.condition != nullptr) out->tags.push_back(record.tag);
+    if (plan_.nearest) out->keys.push_back(std::move(record.row_key));
     if (join_.first_match) {
       matched_tag_ = record.tag;
     } else {

@@ -26,6 +26,7 @@ class RowFetcher {
   struct Rows {
     Batch rows{};
     std::vector<std::size_t> tags{};  ///< of each; only for a join
+    std::vector<std::string> keys{};  ///< of each; only for a vector index
     std::size_t scanned = 0;          ///< so many passed the scan's own conditions
   };
 

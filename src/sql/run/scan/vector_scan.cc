@@ -32,10 +32,10 @@ class VectorScanCursor final : public Cursor {
   Task<SqlResult<Batch>> Next(std::size_t want) override {
     if (search_ == nullptr) COT_CO_TRY(co_await Begin());
     Batch rows;
-    while (rows.empty() && !(ready_.empty() && search_->done())) {
+    while (rows.empty() && !(ready_.empty() && evicted_.empty() && search_->done())) {
       if (!IsFirstFinal()) COT_CO_TRY(co_await FetchMore(want));
       while (rows.size() < want && IsFirstFinal()) {
-        rows.push_back(std::move(ready_.extract(ready_.begin()).mapped()));
+        rows.push_back(std::move(ready_.extract(ready_.begin()).mapped().row));
         ready_bytes_ -= BytesOfWideRow(rows.back());
       }
     }
@@ -43,6 +43,12 @@ class VectorScanCursor final : public Cursor {
   }
 
  private:
+  using Order = std::pair<double, bool>;
+  struct ReadyRow {
+    std::string key;
+    Row row;
+  };
+
   static std::size_t BytesOfWideRow(const Row& row) {
     std::size_t bytes = 0;
     for (const Datum& value : row) bytes += BytesOf(value);
@@ -64,31 +70,56 @@ class VectorScanCursor final : public Cursor {
     co_return SqlStatus();
   }
 
+  /// Whether the search has no candidate that may be nearer.
+  bool IsFinal(Order order) const {
+    return has_no_order_ || search_->done() ||
+           (order.first <= search_->lower_bound() && !std::isinf(order.first));
+  }
   bool IsFirstFinal() const {
-    return !ready_.empty() &&
-           (has_no_order_ || search_->done() ||
-            ready_.begin()->first.first < search_->lower_bound() || ready_.size() >= kReadyRowsMax);
+    return !ready_.empty() && IsFinal(ready_.begin()->first) &&
+           (evicted_.empty() || ready_.begin()->first <= evicted_.begin()->first);
+  }
+
+  Task<SqlResult<std::vector<FoundRecord>>> NextRecords(std::size_t count) {
+    std::vector<FoundRecord> records;
+    while (records.size() < count && !evicted_.empty() && IsFinal(evicted_.begin()->first)) {
+      const auto first = evicted_.extract(evicted_.begin());
+      records.push_back({.row_key = {}, .value = EncodeEntry(first.mapped(), "")});
+    }
+    if (!records.empty()) co_return records;
+    const std::uint64_t read_before = search_->entries_read();
+    COT_CO_ASSIGN(const std::vector<std::string> keys, co_await search_->Next(count));
+    for (const std::string& key : keys) {
+      if (!seen_.insert(key).second) continue;
+      // It may also come to be in evicted_.
+      COT_CO_TRY(keys_memory_.Take(2 * ((2 * sizeof(std::string)) + key.size())));
+      records.push_back({.row_key = {}, .value = EncodeEntry(key, "")});
+    }
+    x_.session.database.usage().CountIndexScan(
+        plan_.index->oid(), 0, search_->entries_read() - read_before, records.size());
+    co_return records;
+  }
+
+  void KeepReady(Order order, ReadyRow ready) {
+    constexpr std::size_t kReadyRowsMax = 1000;
+    ready_bytes_ += BytesOfWideRow(ready.row);
+    ready_.emplace(order, std::move(ready));
+    if (ready_.size() <= kReadyRowsMax) return;
+    const auto last = ready_.extract(std::prev(ready_.end()));
+    ready_bytes_ -= BytesOfWideRow(last.mapped().row);
+    evicted_.emplace(last.key(), std::move(last.mapped().key));
   }
 
   Task<SqlStatus> FetchMore(std::size_t want) {
     constexpr std::size_t kSpareRows = 4;
     constexpr std::size_t kFetchedMax = 500;
     const std::size_t count = std::min(std::max(want + kSpareRows, seen_.size() / 2), kFetchedMax);
-    const std::uint64_t read_before = search_->entries_read();
-    COT_CO_ASSIGN(const std::vector<std::string> keys, co_await search_->Next(count));
-    std::vector<FoundRecord> records;
-    for (const std::string& key : keys) {
-      if (!seen_.insert(key).second) continue;
-      COT_CO_TRY(keys_memory_.Take((2 * sizeof(std::string)) + key.size()));
-      records.push_back({.row_key = {}, .value = EncodeEntry(key, "")});
-    }
-    x_.session.database.usage().CountIndexScan(
-        plan_.index->oid(), 0, search_->entries_read() - read_before, records.size());
+    COT_CO_ASSIGN(std::vector<FoundRecord> records, co_await NextRecords(count));
     fetcher_.Add(std::move(records));
     while (!fetcher_.done()) {
       RowFetcher::Rows found;
       COT_CO_TRY(co_await fetcher_.Next(std::span(frame_.row, 1), &found));
-      for (Row& row : found.rows) {
+      for (std::size_t i = 0; Row & row : found.rows) {
         Row distance;
         const Frame frame{.row = &row, .outer = frame_.outer};
         if (!x_.TryInTurn(distance_, frame, &distance))
@@ -96,17 +127,13 @@ class VectorScanCursor final : public Cursor {
         // NaN sorts behind all numbers, and NULL behind that.
         const bool is_null = distance[0].is_null();
         const bool is_number = !is_null && !std::isnan(distance[0].real());
-        ready_bytes_ += BytesOfWideRow(row);
-        ready_.emplace(Order(is_number ? distance[0].real() : INFINITY, is_null), std::move(row));
+        KeepReady(Order(is_number ? distance[0].real() : INFINITY, is_null),
+                  {.key = std::move(found.keys[i++]), .row = std::move(row)});
       }
       if (!rows_memory_.Resize(ready_bytes_)) COT_CO_TRY(co_await x_.Reserve(0));
     }
     co_return SqlStatus();
   }
-
-  /// So many rows with nearly equal distances are not told apart. The sort above orders them.
-  static constexpr std::size_t kReadyRowsMax = 2000;
-  using Order = std::pair<double, bool>;
 
   const TableScan& plan_;
   Execution& x_;
@@ -118,7 +145,9 @@ class VectorScanCursor final : public Cursor {
   std::unique_ptr<VectorSearch> search_;
   std::vector<ExprPtr> distance_;
   std::unordered_set<std::string> seen_;
-  std::multimap<Order, Row> ready_;
+  std::multimap<Order, ReadyRow> ready_;
+  std::multimap<Order, std::string>
+      evicted_;  // keys of far rows, which are fetched again if needed
   std::size_t ready_bytes_ = 0;
   bool has_no_order_ = false;
 };

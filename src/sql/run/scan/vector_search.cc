@@ -41,6 +41,15 @@ void VectorSearch::Rank(VectorIndexes::PartitionsPtr partitions) {
   for (const VectorPartition& one : partitions_->all)
     ranked_.emplace_back(scorer_.RankOf(*one.centroid), &one);
   std::ranges::sort(ranked_);
+  // An entry is in the partition of the nearest centroid, so those come first. Further out, the
+  // centroid of a wide partition is much nearer than its entries, whose mean distance says more.
+  auto rest = ranked_.begin();
+  for (std::size_t entries = 0; entries < width_ && rest != ranked_.end(); ++rest)
+    entries += rest->second->size;
+  if (scorer_.metric() != VectorMetric::kNegativeInnerProduct) {
+    for (auto& [rank, partition] : std::span(rest, ranked_.end())) rank += partition->spread;
+    std::sort(rest, ranked_.end());
+  }
   next_ = 0;
 }
 
@@ -122,18 +131,18 @@ Task<SqlStatus> VectorSearch::Begin() {
   co_return SqlStatus();
 }
 
-bool VectorSearch::IsSettled(std::size_t count) const {
+bool VectorSearch::IsSettled(std::size_t count) {
   constexpr std::size_t kRowsForEachLateOne = 50;
   if (next_ >= ranked_.size() && !candidates_.empty()) return true;
   if (round_ < 2 || candidates_.size() < count) return false;
-  std::vector<std::pair<double, std::uint32_t>> all;
-  all.reserve(candidates_.size());
-  for (const Candidate& one : candidates_) all.emplace_back(one.bound, one.round);
-  const auto end = all.begin() + static_cast<std::ptrdiff_t>(count);
-  std::nth_element(all.begin(), end, all.end());
-  const auto late = static_cast<std::size_t>(
-      std::count_if(all.begin(), end, [this](const auto& one) { return one.second == round_; }));
-  return (given_of_round_ + late) * kRowsForEachLateOne <= given_ + count;
+  std::size_t late = given_of_round_;
+  auto end = candidates_.end();
+  for (std::size_t i = 0; i < count; ++i) {
+    if (candidates_.front().round == round_) ++late;
+    std::pop_heap(candidates_.begin(), end--);
+  }
+  while (end != candidates_.end()) std::push_heap(candidates_.begin(), ++end);
+  return late * kRowsForEachLateOne <= given_ + count;
 }
 
 Task<SqlResult<std::vector<std::string>>> VectorSearch::Next(std::size_t count) {

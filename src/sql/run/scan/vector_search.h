@@ -43,7 +43,7 @@ class VectorSearch {
   void TakePartitions(std::size_t entries, std::vector<txn::ScanPart>* parts);
   runtime::Task<SqlStatus> ReadRound(std::vector<txn::ScanPart> parts);
   SqlStatus AddItem(const txn::Item& item);
-  bool IsSettled(std::size_t count) const;
+  bool IsSettled(std::size_t count);
 
   Execution& x_;
   const std::uint32_t storage_;

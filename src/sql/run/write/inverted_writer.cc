@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "sql/catalog/building.h"
 #include "sql/catalog/inverted_layout.h"
 #include "sql/catalog/layout.h"
 #include "sql/catalog/vector_layout.h"
@@ -122,7 +123,9 @@ class InvertedChange {
     if (stays && values[0].is_text() && values[1].is_text() && values[0].text() == values[1].text())
       co_return SqlStatus();
     for (std::size_t i = 0; i < versions.size(); ++i) {
-      if (versions[i]->row == nullptr) continue;
+      // During a build the entry may not exist yet, and its removal would cancel a later addition.
+      // An outdated entry only costs a lookup.
+      if (versions[i]->row == nullptr || (i == 0 && IsBuilding(*rule_.index))) continue;
       IndexPair record = PendingRecordOf(x_, rule_, values[i], versions[i]->key, /*adds=*/i == 1);
       COT_CO_TRY(WriteKey(std::move(record.key), Datum(std::move(record.value))));
     }

@@ -39,6 +39,7 @@ void TransactionStatistics::NoteWrite(const TablePtr& table, std::int64_t change
                                       std::int64_t added) {
   Written& written = tables_[table->stored.storage()];
   if (written.table == nullptr) written.table = table;
+  if (changed > 0) modified.insert(table->oid());
   written.changes.Add({.changed = changed, .added = added});
 }
 
@@ -72,6 +73,7 @@ void TransactionStatistics::Commit(const Catalog* changed) {
     if (written.changes.changed > 0) cache_.NoteChanges(written.table, written.changes);
   }
   tables_.clear();
+  modified.clear();
 }
 
 }  // namespace coterie::sql

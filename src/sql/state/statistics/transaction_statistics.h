@@ -3,6 +3,7 @@
 #include <cstdint>
 #include <map>
 #include <optional>
+#include <set>
 
 #include "sql/catalog/catalog.h"
 #include "sql/stats/refresh_policy.h"
@@ -41,7 +42,13 @@ class TransactionStatistics {
 
   /// `changed`: the catalog that it leaves, if it has changed any definition; else null.
   void Commit(const Catalog* changed);
-  void RollBack() { tables_.clear(); }
+  void RollBack() {
+    tables_.clear();
+    modified.clear();
+  }
+
+  /// The tables whose rows it has changed. A rewrite takes its table out again.
+  std::set<Oid> modified;
 
  private:
   struct Written {

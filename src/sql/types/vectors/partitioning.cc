@@ -115,8 +115,12 @@ void AssignAll(std::span<VectorEntry* const> entries, VectorPartitions& partitio
   for (const VectorPartition& one : partitions.all) centroids.push_back(one.centroid.get());
   const std::vector<std::size_t> nearest = NearestCentroids(points, centroids);
   for (std::size_t i = 0; i < entries.size(); ++i) {
-    entries[i]->partition = partitions.all[nearest[i]].id;
-    ++partitions.all[nearest[i]].size;
+    VectorPartition& its = partitions.all[nearest[i]];
+    entries[i]->partition = its.id;
+    ++its.size;
+    const float distance = Separation(points[i], *its.centroid);
+    if (std::isfinite(distance))
+      its.spread += (distance - its.spread) / static_cast<float>(its.size);
   }
 }
 

@@ -21,6 +21,7 @@ inline constexpr std::uint32_t kUnorderedPartition = 1;
 struct VectorPartition {
   std::uint32_t id = 0;  ///< never used again, so it always has the same centroid
   std::uint32_t size = 0;
+  float spread = 0;  ///< the mean squared distance of its entries from the centroid, when they came
   std::shared_ptr<const std::vector<float>> centroid{};
 };
 

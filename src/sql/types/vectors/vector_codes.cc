@@ -59,14 +59,12 @@ float DecodeVectorCode(std::string_view code, std::vector<float>& out) {
   return step;
 }
 
-// Rounding errors are uniform within a step, so their deviation is 0.29 steps. The bound allows
-// three and a half deviations.
 CodeScorer::CodeScorer(VectorMetric metric, std::vector<float> query)
     : metric_(metric), query_(std::move(query)) {
   const std::span<const float> all(query_);
   if (metric == VectorMetric::kNegativeInnerProduct)
-    error_per_step_ = std::sqrt(InnerProduct(all, all));
-  if (metric == VectorMetric::kL1) error_per_step_ = std::sqrt(static_cast<double>(all.size()));
+    error_scale_ = std::sqrt(InnerProduct(all, all));
+  if (metric == VectorMetric::kL1) error_scale_ = std::sqrt(static_cast<double>(all.size()));
 }
 
 double CodeScorer::LowerBoundOf(std::string_view code) {
@@ -76,8 +74,15 @@ double CodeScorer::LowerBoundOf(std::string_view code) {
   const std::span<const float> a(query_);
   const std::span<const float> b(decoded_);
   const bool is_cosine = metric_ == VectorMetric::kCosine;
-  const double estimate = VectorDistance(is_cosine ? VectorMetric::kL2 : metric_, a, b);
-  double bound = estimate - (step * error_per_step_);
+  const double euclidean = std::sqrt(SquaredDistance(a, b));
+  const double estimate =
+      is_cosine || metric_ == VectorMetric::kL2 ? euclidean : VectorDistance(metric_, a, b);
+  // No vector is farther from its code than `radius`. Seen from afar, the errors of its elements
+  // are independent, and one step is three and a half deviations of their sum.
+  const double radius = 0.5 * step * std::sqrt(static_cast<double>(b.size()));
+  const double error =
+      euclidean > radius ? std::min(radius, step + (radius * radius / euclidean)) : radius;
+  double bound = estimate - (error * error_scale_);
   // Between vectors of length 1, the cosine distance is half the square of the Euclidean one.
   if (is_cosine) bound = bound > 0 ? bound * bound / 2 : 0;
   return std::isnan(bound) ? -INFINITY : bound;

@@ -31,13 +31,14 @@ class CodeScorer {
   /// A distance that the row is very unlikely to be below. It is infinite for an empty code, and
   /// the lowest there is if the query is empty or has other dimensions.
   double LowerBoundOf(std::string_view code);
+  VectorMetric metric() const { return metric_; }
   /// Lower for a partition that is to be read earlier.
   float RankOf(std::span<const float> centroid) const;
 
  private:
   const VectorMetric metric_;
   const std::vector<float> query_;
-  double error_per_step_ = 1;
+  double error_scale_ = 1;  // of the metric, for each unit of Euclidean error
   std::vector<float> decoded_;
 };
 
