@@ -5,7 +5,7 @@ usage: bench/vectors.py [--rows N] [--dimensions N] [--clusters N] [--spread X] 
 
 The vectors are drawn around random centers. Both servers build an hnsw index with the default options, pgvector within its memory and
 with its parallel workers. One client sends prepared queries for the 10 nearest rows. Each line reports the lowest hnsw.ef_search at
-which the recall reaches 0.95, or else the highest. Coterie then has every row replaced by one of other clusters.
+which the recall reaches its goal, or else the highest. Coterie then has every row replaced by one of other clusters.
 """
 
 import argparse
@@ -60,7 +60,7 @@ class Vectors:
         return [set((one.argpartition(10)[:10] * step).tolist()) for one in distances]
 
 
-def search(cursor: Any, vectors: Vectors, step: int) -> str:
+def search(cursor: Any, vectors: Vectors, step: int, goal: float = 0.95) -> str:
     where = "WHERE kind = 0" if step > 1 else ""
     cursor.execute(f"DEALLOCATE ALL; PREPARE near (vector) AS SELECT id FROM item {where} ORDER BY v <-> $1 LIMIT 10")
     texts = [f"EXECUTE near ('[{','.join(query.astype(str))}]')" for query in vectors.queries]
@@ -77,7 +77,7 @@ def search(cursor: Any, vectors: Vectors, step: int) -> str:
         recall = hits / 10 / len(texts)
         line = f"{1000 * statistics.mean(times):.2f} ms, recall {recall:.3f} at {width}"
         print(line, file=sys.stderr)
-        if recall >= 0.95:
+        if recall >= goal:
             break
     return line
 
@@ -106,7 +106,8 @@ def measure(system: Postgres | OneNode, options: argparse.Namespace, _directory:
     lines["building the index"] = timed(cursor, "CREATE INDEX ON item USING hnsw (v vector_l2_ops)")
     cursor.execute("SET enable_seqscan = off")
     settle(system)
-    lines["a query"] = search(cursor, vectors, 1)
+    lines["a query, for a recall of 0.95"] = search(cursor, vectors, 1)
+    lines["for a recall of 0.999"] = search(cursor, vectors, 1, goal=0.999)
     lines["under a filter of 1 %"] = search(cursor, vectors, 100)
     if isinstance(system, OneNode):
         vectors = Vectors(options, 2)
@@ -125,7 +126,7 @@ def measure(system: Postgres | OneNode, options: argparse.Namespace, _directory:
 def main() -> None:
     parser = arguments()
     parser.set_defaults(rounds=1)
-    for name, default in (("rows", 100_000), ("dimensions", 384), ("clusters", 1000), ("spread", 0.5), ("queries", 200)):
+    for name, default in (("rows", 100_000), ("dimensions", 384), ("clusters", 1000), ("spread", 0.5), ("queries", 100)):
         parser.add_argument(f"--{name}", type=type(default), default=default)
     parser.add_argument("--only", choices=[Pgvector.name, OneNode.name])
     options = parser.parse_args()

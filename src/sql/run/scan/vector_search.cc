@@ -81,10 +81,11 @@ SqlStatus VectorSearch::AddItem(const txn::Item& item) {
     entry.code = std::string_view(item.value()).substr(1);
   }
   ++read_;
+  const bool is_early = key[kind_at] == 'p' || early_.contains(key.substr(0, id_at));
   if (!entry.adds || entry.id.empty()) return {};
   COT_TRY(memory_.Take(sizeof(Candidate) + entry.id.size()));
   candidates_.push_back({.bound = scorer_.LowerBoundOf(entry.code),
-                         .round = round_,
+                         .round = is_early ? 0 : round_,
                          .row_key = std::string(RowKeyOfVectorId(entry.id))});
   std::push_heap(candidates_.begin(), candidates_.end());
   return {};
@@ -110,12 +111,15 @@ Task<SqlStatus> VectorSearch::ReadRound(std::vector<txn::ScanPart> parts) {
 }
 
 // The first round reads the nearest partitions that are cached together with the stamp, which says
-// whether they are those of the snapshot.
+// whether they are those of the snapshot. Only its farther half counts as late, so one round is
+// often enough.
 Task<SqlStatus> VectorSearch::Begin() {
   VectorIndexes& indexes = x_.session.database.vector_indexes();
   Rank(indexes.Cached(storage_));
   std::vector<txn::ScanPart> parts{{.begin = keys_.Pending(), .end = PrefixEnd(keys_.Pending())},
                                    {.begin = keys_.Stamp(), .end = keys_.Stamp() + '\0'}};
+  TakePartitions(width_, &parts);
+  for (const txn::ScanPart& part : parts) early_.insert(part.begin);
   TakePartitions(width_, &parts);
   std::set<std::uint32_t> read;
   for (const auto& [rank, partition] : std::span(ranked_).first(next_)) read.insert(partition->id);
@@ -126,15 +130,17 @@ Task<SqlStatus> VectorSearch::Begin() {
     COT_CO_ASSIGN(auto partitions, co_await indexes.Load(&x_.work, &x_.snapshot, storage_));
     Rank(std::move(partitions));
     std::erase_if(ranked_, [&read](const auto& one) { return read.contains(one.second->id); });
+    rounds_min_ = 3;
   }
   begun_ = true;
   co_return SqlStatus();
 }
 
 bool VectorSearch::IsSettled(std::size_t count) {
-  constexpr std::size_t kRowsForEachLateOne = 50;
+  // By default, the last round may have one row in 40.
+  const std::size_t rows_for_each_late_one = std::max<std::size_t>(width_ / 15, 10);
   if (next_ >= ranked_.size() && !candidates_.empty()) return true;
-  if (round_ < 2 || candidates_.size() < count) return false;
+  if (round_ < rounds_min_ || candidates_.size() < count) return false;
   std::size_t late = given_of_round_;
   auto end = candidates_.end();
   for (std::size_t i = 0; i < count; ++i) {
@@ -142,7 +148,7 @@ bool VectorSearch::IsSettled(std::size_t count) {
     std::pop_heap(candidates_.begin(), end--);
   }
   while (end != candidates_.end()) std::push_heap(candidates_.begin(), ++end);
-  return late * kRowsForEachLateOne <= given_ + count;
+  return late * rows_for_each_late_one <= given_ + count;
 }
 
 Task<SqlResult<std::vector<std::string>>> VectorSearch::Next(std::size_t count) {

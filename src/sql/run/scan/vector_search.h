@@ -2,6 +2,7 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <set>
 #include <string>
 #include <vector>
 
@@ -56,7 +57,9 @@ class VectorSearch {
   std::size_t next_ = 0;  // in ranked_; its end stands for kUnorderedPartition
   std::uint32_t stamp_ = VectorPartitions().next_id;
   std::vector<Candidate> candidates_;
+  std::set<std::string, std::less<>> early_;  // the prefixes of the first round's nearer half
   std::uint32_t round_ = 0;
+  std::uint32_t rounds_min_ = 1;
   std::uint64_t read_ = 0;
   std::size_t given_ = 0;
   std::size_t given_of_round_ = 0;  // of the last one
