@@ -3,6 +3,7 @@
 #include <bit>
 
 #include "base/coding.h"
+#include "base/status.h"
 #include "sql/catalog/layout.h"
 #include "sql/types/type_methods.h"
 #include "sql/types/vectors/vector_codes.h"
@@ -95,7 +96,7 @@ SqlResult<VectorPartitions> DecodeDirectory(std::string_view value) {
     id += static_cast<std::uint32_t>(*gap);
     out.all.push_back({.id = id,
                        .size = static_cast<std::uint32_t>(*size),
-                       .spread = std::bit_cast<float>(LoadFixed32(value.data()))});
+                       .spread = std::bit_cast<float>(LoadFixed32(&value.front()))});
     value.remove_prefix(sizeof(float));
   }
   return out;

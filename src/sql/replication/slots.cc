@@ -57,13 +57,13 @@ Duration RetentionOf(const SessionState& session) {
 /// The hold ends when the slot's position is as old as the retention, whatever its consumer does.
 Task<SqlStatus> HoldHistory(SessionState* session, std::string name, SlotRecord slot) {
   Database& database = session->database;
-  node::HistoryHold hold = HoldOfSlot(database, name, slot);
+  const node::HistoryHold hold = HoldOfSlot(database, name, slot);
   const auto behind =
       static_cast<std::int64_t>(clock::MiddleMs(database.world().DateNow()) - hold.from);
   Duration lease = RetentionOf(*session) - std::chrono::milliseconds(behind);
   if (slot.temporary()) lease = std::min(lease, kTemporaryHoldLease);
   if (lease <= Duration()) co_return SqlStatus();
-  const Status held = co_await database.host.services->hold_history(std::move(hold), lease);
+  const Status held = co_await database.host.services->hold_history(hold, lease);
   if (!held) co_return std::unexpected(ErrorOf(held.error()));
   co_return SqlStatus();
 }
@@ -323,10 +323,10 @@ Task<SqlStatus> DropSlot(SessionState* session, std::string name, bool waits) {
   COT_CO_ASSIGN(const auto slot, co_await LockSlot(session, name, waits));
   Database& database = session->database;
   // A failed creation may have left a hold without a record.
-  node::HistoryHold hold = HoldOfSlot(database, name, slot.value_or(SlotRecord()));
+  const node::HistoryHold hold = HoldOfSlot(database, name, slot.value_or(SlotRecord()));
   Status released = Ok();
   if (slot || database.host.services->has_setting(hold.keyspace, hold.setting().name))
-    released = co_await database.host.services->hold_history(std::move(hold), Duration());
+    released = co_await database.host.services->hold_history(hold, Duration());
   SqlStatus done = NoSuchSlot(name);
   if (!released) {
     done = std::unexpected(ErrorOf(released.error()));

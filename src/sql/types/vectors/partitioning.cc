@@ -17,6 +17,18 @@ float Separation(const Point& a, const Point& b) {
   return SquaredDistance(std::span<const float>(a), std::span<const float>(b));
 }
 
+/// As Separation, but any value from `bound` on stands for all of those.
+float SeparationBelow(float bound, const Point& a, const Point& b) {
+  constexpr std::size_t kElementsAtOnce = 128;
+  if (a.size() != b.size()) return INFINITY;
+  float sum = 0;
+  for (std::size_t at = 0; at < a.size() && sum < bound; at += kElementsAtOnce) {
+    const std::size_t count = std::min(kElementsAtOnce, a.size() - at);
+    sum += SquaredDistance(std::span(a).subspan(at, count), std::span(b).subspan(at, count));
+  }
+  return sum;
+}
+
 std::vector<Point> PointsOf(std::span<VectorEntry* const> entries) {
   std::vector<Point> out(entries.size());
   for (std::size_t i = 0; i < out.size(); ++i) DecodeVectorCode(entries[i]->code, out[i]);
@@ -32,9 +44,10 @@ std::vector<std::size_t> NearestCentroids(std::span<const Point> points,
   std::vector<float> least(points.size(), INFINITY);
   for (std::size_t begin = 0; begin < points.size(); begin += kBlock) {
     const std::size_t end = std::min(begin + kBlock, points.size());
-    for (std::size_t c = 0; c < centroids.size(); ++c) {
+    // After a split the nearest centroid is mostly a new one, whose distance cuts the others short.
+    for (std::size_t c = centroids.size(); c-- > 0;) {
       for (std::size_t i = begin; i < end; ++i) {
-        const float distance = Separation(points[i], *centroids[c]);
+        const float distance = SeparationBelow(least[i], points[i], *centroids[c]);
         if (!(distance < least[i])) continue;
         least[i] = distance;
         nearest[i] = c;

@@ -54,7 +54,7 @@ float DecodeVectorCode(std::string_view code, std::vector<float>& out) {
   out.resize(std::max(code.size(), kCodeHeadBytes) - kCodeHeadBytes);
   if (out.empty()) return 0;
   const auto step = std::bit_cast<float>(LoadFixed32(&code[sizeof(float)]));
-  Dequantize(code.substr(kCodeHeadBytes), std::bit_cast<float>(LoadFixed32(code.data())), step,
+  Dequantize(code.substr(kCodeHeadBytes), std::bit_cast<float>(LoadFixed32(&code.front())), step,
              out.data());
   return step;
 }

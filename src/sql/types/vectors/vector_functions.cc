@@ -8,6 +8,7 @@
 #include <numbers>
 #include <set>
 
+#include "base/status.h"
 #include "sql/types/arrays.h"
 #include "sql/types/extensions/builder.h"
 #include "sql/types/inverted/operator_classes.h"

@@ -7,6 +7,7 @@
 #include <cstring>
 
 #include "base/coding.h"
+#include "base/status.h"
 #include "sql/types/reals.h"
 
 namespace coterie::sql {
@@ -17,7 +18,7 @@ std::string_view NameOfVectorType(Oid type) {
 }
 
 std::size_t DimensionsOf(Oid type, std::string_view value) {
-  if (type == type_oid::kSparsevec) return LoadFixed32(value.data());
+  if (type == type_oid::kSparsevec) return LoadFixed32(&value.front());
   return value.size() / (type == type_oid::kVector ? sizeof(float) : sizeof(std::uint16_t));
 }
 
