@@ -101,10 +101,17 @@ PgResult<std::uint64_t> CopySequences(PgConnection& source, PgConnection& target
 }
 
 PgStatus RefreshMaterializedViews(PgConnection& source, PgConnection& target) {
-  COT_ASSIGN(const auto views,
-             source.Query("SELECT oid::regclass FROM pg_class WHERE relkind = 'm' "
-                          "AND relispopulated ORDER BY oid"));
-  // A view is created after those that it reads, so its OID is higher.
+  // A view reads more relations, directly or not, than any view that it reads.
+  COT_ASSIGN(const auto views, source.Query(R"(
+      WITH RECURSIVE direct AS (
+        SELECT ev_class AS reader, refobjid AS read
+        FROM pg_rewrite r JOIN pg_depend d ON objid = r.oid
+        WHERE classid = 'pg_rewrite'::regclass AND refclassid = 'pg_class'::regclass
+          AND refobjid <> ev_class),
+      reads AS (SELECT * FROM direct
+                UNION SELECT r.reader, d.read FROM reads r JOIN direct d ON d.reader = r.read)
+      SELECT oid::regclass FROM pg_class c WHERE relkind = 'm' AND relispopulated
+      ORDER BY (SELECT count(*) FROM reads WHERE reader = c.oid), oid)"));
   for (const std::vector<std::string>& view : views)
     COT_TRY(target.Execute("REFRESH MATERIALIZED VIEW " + view[0]));
   return {};

@@ -126,7 +126,9 @@ def a_source_may_change_while_it_is_followed(demo):
     await_version(connect(url(demo)))
     source = new_source("moving", """CREATE TABLE a (id int PRIMARY KEY, old int); ALTER DATABASE moving SET TimeZone = 'Asia/Tokyo';
         CREATE TABLE g (t int, e text, l text GENERATED ALWAYS AS (lower(e)) STORED, PRIMARY KEY (t, l));
-        CREATE TABLE bag AS SELECT i % 3000 AS n FROM generate_series(1, 5000) i; ALTER TABLE bag REPLICA IDENTITY FULL""")
+        CREATE TABLE bag AS SELECT i % 3000 AS n FROM generate_series(1, 5000) i; ALTER TABLE bag REPLICA IDENTITY FULL;
+        CREATE VIEW via AS SELECT 1 AS n; CREATE MATERIALIZED VIEW older AS TABLE via; CREATE MATERIALIZED VIEW newer AS SELECT 2 AS n;
+        CREATE OR REPLACE VIEW via AS TABLE newer; REFRESH MATERIALIZED VIEW older""")
     done = demo.coterie(*import_words(demo, "moving", "--check"))
     claim(done.code == 4 and "ALTER TABLE public.g REPLICA IDENTITY FULL" in done.err, "a generated key is no key", done)
     rows(source, "ALTER TABLE g REPLICA IDENTITY FULL")
@@ -144,7 +146,7 @@ def a_source_may_change_while_it_is_followed(demo):
     target = connect(url(demo, "moving"))
     rows(target, "ALTER TABLE a RENAME old TO new; CREATE TABLE late (n int)")
     does(demo, *import_words(demo, "moving", "--cutover", "--ignore-schema-changes"))
-    tables = ["a", "g", "bag", "late"]
+    tables = ["a", "g", "bag", "late", "older"]
     claim(contents(target, tables) == contents(source, tables), "everything is equal")
 
 
