@@ -118,6 +118,12 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "Records or events of database {{ $labels.subject }} are waiting for their destination."
+      - alert: CoterieSlotAbandoned
+        expr: count by (job, subject) (coterie_condition{name="slot_abandoned"})
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "The consumer of replication {{ $labels.subject }} has stopped confirming changes."
       - alert: CoterieUndeliveredEffects
         expr: count by (job, subject) (coterie_condition{name="undelivered"})
         for: 1m

@@ -70,6 +70,7 @@ tests:
       - {series: 'coterie_condition{job="c",instance="n1",name="archive_stalled",subject="nightly"}', values: 1x6}
       - {series: 'coterie_condition{job="c",instance="n1",name="delivery_backlog",subject="shop"}', values: 1x6}
       - {series: 'coterie_condition{job="c",instance="n2",name="undelivered",subject="shop"}', values: 1x6}
+      - {series: 'coterie_condition{job="c",instance="n2",name="slot_abandoned",subject="slot s of database shop"}', values: 1x6}
     promql_expr_test:
       - expr: count by (alertname, subject) (ALERTS{alertstate="firing"})
         eval_time: 15m
@@ -79,6 +80,7 @@ tests:
           - {labels: '{alertname="CoterieArchiveStalled",subject="nightly"}', value: 1}
           - {labels: '{alertname="CoterieDeliveryBacklog",subject="shop"}', value: 1}
           - {labels: '{alertname="CoterieUndeliveredEffects",subject="shop"}', value: 1}
+          - {labels: '{alertname="CoterieSlotAbandoned",subject="slot s of database shop"}', value: 1}
 
   # The other alerts. Node n1 is unwell in each way, and n2 stays just below each threshold.
   - interval: 1m
