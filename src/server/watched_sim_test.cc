@@ -133,7 +133,8 @@ constexpr Metric kOfWhatMayNotBe[] = {Metric::kReactorMoves,
                                       Metric::kSegmentRewritten,
                                       Metric::kReplicaComparisons,
                                       Metric::kRecentRebuilds,
-                                      Metric::kSqlSignals};
+                                      Metric::kSqlSignals,
+                                      Metric::kSqlReplicatedChanges};
 
 // After some load on all kinds every family of the table has samples, and Prometheus takes all of
 // it; what is counted is what was done.

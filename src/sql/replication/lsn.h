@@ -78,7 +78,7 @@ class LsnCounter {
   TransactionLsns Next(std::uint64_t ms, std::uint64_t keys, bool replaces_tables) {
     if (ms != ms_) *this = LsnCounter(ms);
     // A millisecond has 65,536 timestamps, and each needs room for its commit and its end.
-    constexpr Lsn kRoom = TransactionLsns::kHalf - (2 * 65'536) - 1;
+    constexpr Lsn kRoom = TransactionLsns::kHalf - (Lsn{2} * 65'536) - 1;
     constexpr std::uint64_t kBorrowedMs = 1024;
     const Lsn base = LsnOfMs(ms);
     const bool fits = !replaces_tables && used_ + (2 * keys) <= kRoom;  // an update may be split

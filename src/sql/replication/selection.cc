@@ -103,7 +103,7 @@ SqlResult<ExprPtr> TableSelection::BindFilter(const TablePtr& table,
       ExprPtr filter,
       Binder(session_, member.filter(), {}).BindOver(table, member.filter(), type_oid::kBool));
   // It would run with the rights of the consumer.
-  if (HasRoutineCall(*filter) || HasSubquery(*filter) || !IsImmutable(*filter)) {
+  if (HasRoutineCall(*filter) || HasSubquery(*filter) || IsVolatile(*filter)) {
     return Refuse("0A000", fmt::format(R"(the row filter of table "{}" uses more than immutable )"
                                        "built-in functions",
                                        table->name()));

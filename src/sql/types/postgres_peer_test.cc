@@ -10,6 +10,7 @@
 #include <map>
 
 #include "base/random.h"
+#include "sql/types/extensions/extension.h"
 #include "sql/types/names.h"
 #include "sql/types/testing/evaluate.h"
 #include "sql/types/testing/literals.h"
@@ -48,10 +49,17 @@ Oid Settle(Oid declared, Random& random) {
   }
 }
 
+/// Debian's PostgreSQL has no pgvector. test/protocols/postgres/pgvector_peer.py compares that.
+std::span<const std::string_view> PeerLiteralsOf(Oid type) {
+  const bool is_vector =
+      type == type_oid::kVector || type == type_oid::kHalfvec || type == type_oid::kSparsevec;
+  return is_vector ? std::span<const std::string_view>() : testing::LiteralsOf(type);
+}
+
 /// Now and then of another type than is declared: something must be found out then.
 std::optional<Literal> Draw(Oid declared, Random& random) {
   Literal literal{.type = Settle(declared, random)};
-  const auto texts = testing::LiteralsOf(literal.type);
+  const auto texts = PeerLiteralsOf(literal.type);
   if (texts.empty()) return std::nullopt;
   literal.text = texts[random.Below(texts.size())];
   if (random.Chance(0.02)) literal.null = true;
@@ -126,7 +134,7 @@ void AskFunctions(Random& random, int rounds, std::vector<Question>& out) {
 void AskExtensionFunctions(Random& random, int rounds, std::vector<Question>& out) {
   for (const Function* const function : testing::PureExtensionFunctions()) {
     if (function->set || function->variadic || IsOfTheMoment(*function) ||
-        FindType(function->result)->category == 'P') {
+        FindType(function->result)->category == 'P' || function->oid >= kVectorOids) {
       continue;
     }
     for (int i = 0; i < rounds; ++i) {
@@ -158,7 +166,7 @@ void AskCasts(Random& random, int rounds, std::vector<Question>& out) {
   const std::vector<Type> types = testing::AllTypesWithExtensions();
   for (const Type& from : types) {
     for (const Type& to : types) {
-      if (testing::LiteralsOf(from.oid).empty() || testing::LiteralsOf(to.oid).empty()) continue;
+      if (PeerLiteralsOf(from.oid).empty() || PeerLiteralsOf(to.oid).empty()) continue;
       if (to.oid == type_oid::kUnknown) continue;
       const int count = CanCast(from.oid, to.oid, CastContext::kExplicit) ? rounds : 1;
       for (int i = 0; i < count; ++i) {

@@ -53,6 +53,8 @@ def a_large_transaction_stays_within_the_memory_bound():
             claim(kinds == b"B" + b"t" * ROWS + b"C", "it arrives as one transaction", len(kinds))
 
         stays_within_memory(demo, f"a transaction of {ROWS} rows", receive)
+        counted = f'coterie_sql_replicated_changes_total{{keyspace="postgres"}} {ROWS}'
+        claim(counted in str(demo.admin_request("n1", "/metrics")), "the changes are counted")
         claim(rows(connection, "SELECT * FROM pg_logical_slot_peek_changes('feed', NULL, NULL)") == [],
               "what was confirmed is not sent again")
 

@@ -194,6 +194,10 @@ constexpr std::string_view kLtrees[] = {"", "a", "a.b", "a.b.c", "a.bc", "B.a_1"
 constexpr std::string_view kLqueries[] = {"*",     "a.*",  "*.b.*{0,1}", "a|b.!c",
                                           "b*@.*", "*.a%", "a.*{2,1}"};
 constexpr std::string_view kLtxtqueries[] = {"a", "a & !c", "b*@ | (a & c)", "a%", "a &"};
+constexpr std::string_view kVectors[] = {"[1]",     "[1,2,3]",      "[-0,0.5,-3]", "[0,0.5,-3]",
+                                         "[0,0,0]", "[65504,1e-7]", "[]",          "[NaN]"};
+constexpr std::string_view kSparsevecs[] = {"{}/3",    "{1:1}/1",    "{1:1,3:-2.5}/3", "{2:-1}/3",
+                                            "{2:1}/3", "{3:3e38}/4", "{4:1}/3"};
 
 /// By name, since code knows the OIDs of only some of these types.
 constexpr std::pair<std::string_view, Texts> kNamedLiterals[] = {
@@ -230,7 +234,10 @@ constexpr std::pair<std::string_view, Texts> kNamedLiterals[] = {
     {"hstore", kHstores},
     {"ltree", kLtrees},
     {"lquery", kLqueries},
-    {"ltxtquery", kLtxtqueries}};
+    {"ltxtquery", kLtxtqueries},
+    {"vector", kVectors},
+    {"halfvec", kVectors},
+    {"sparsevec", kSparsevecs}};
 
 struct Literals {
   Oid type;
