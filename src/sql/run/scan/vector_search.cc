@@ -44,7 +44,7 @@ void VectorSearch::Rank(VectorIndexes::PartitionsPtr partitions) {
   // An entry is in the partition of the nearest centroid, so those come first. Further out, the
   // centroid of a wide partition is much nearer than its entries, whose mean distance says more.
   auto rest = ranked_.begin();
-  for (std::size_t entries = 0; entries < width_ && rest != ranked_.end(); ++rest)
+  for (std::size_t entries = 0; entries < 2 * width_ && rest != ranked_.end(); ++rest)
     entries += rest->second->size;
   if (scorer_.metric() != VectorMetric::kNegativeInnerProduct) {
     for (auto& [rank, partition] : std::span(rest, ranked_.end())) rank += partition->spread;
