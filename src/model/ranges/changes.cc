@@ -35,6 +35,24 @@ bool IsInside(std::string_view key, const feed::Wanted& wanted) {
   return key >= wanted.begin() && (wanted.end().empty() || key < wanted.end());
 }
 
+/// The first key that is still wanted of the time wanted.at().
+std::string FirstKeyWanted(const feed::Wanted& wanted) {
+  return wanted.key().empty() ? wanted.begin() : std::max(wanted.begin(), wanted.key() + '\0');
+}
+
+bool ReachesEnd(const ChangeWindow& window, const feed::Wanted& wanted) {
+  return txn::FirstEnd(wanted.end(), window.end) == wanted.end();
+}
+
+/// The keys of a range deletion are merged with all that was written at its time.
+bool MayBeReadInParts(const Store& store, const feed::Wanted& wanted) {
+  txn::Span span;
+  span.set_begin(wanted.begin());
+  span.set_end(wanted.end());
+  const HybridTime at(wanted.at());
+  return store.tombstones().FirstDeletions(span, at, HybridTime(at.value + 1)).empty();
+}
+
 /// Each span of each feed has its own window, so small ones must not displace each other.
 void TrimFoundWindows(std::deque<ChangeWindow>& found) {
   std::size_t kept = 0, bytes = 0;
@@ -55,16 +73,17 @@ void ChangeWindow::Add(HybridTime at, std::string key) {
 }
 
 void ChangeWindow::BeginLater() {
-  while (bytes > kBytesMax && written.begin()->at != written.rbegin()->at) {
+  while (bytes > kBytesMax) {
     from = HybridTime(written.begin()->at.value + 1);
-    while (written.begin()->at < from) bytes -= BytesOf(written.extract(written.begin()).value());
+    while (!written.empty() && written.begin()->at < from)
+      bytes -= BytesOf(written.extract(written.begin()).value());
   }
 }
 
 void ChangeWindow::EndEarlier() {
-  while (bytes > kBytesMax && written.begin()->at != written.rbegin()->at) {
+  while (bytes > kBytesMax && written.rbegin()->at != from) {
     to = written.rbegin()->at;
-    while (written.rbegin()->at == to) {
+    while (!written.empty() && written.rbegin()->at == to) {
       bytes -= BytesOf(written.extract(std::prev(written.end())).value());
     }
   }
@@ -222,8 +241,13 @@ const ChangeWindow* Changes::WindowOf(const feed::Wanted& wanted) {
   };
   if (recent_.from <= at && std::ranges::none_of(runs_, is_wanted)) return &recent_;
   const auto found = std::ranges::find_if(found_, [&](const ChangeWindow& one) {
-    return one.from <= at && at < one.to && one.begin <= wanted.begin() &&
-           txn::FirstEnd(wanted.end(), one.end) == wanted.end();
+    if (at < one.from || at >= one.to) return false;
+    if (one.to.value > at.value + 1) return one.begin <= wanted.begin() && ReachesEnd(one, wanted);
+    // Of a single time, any part that has the next key will do.
+    const std::string first = FirstKeyWanted(wanted);
+    return one.begin <= first && (ReachesEnd(one, wanted) ||
+                                  (first < one.end && one.end.size() > 1 &&
+                                   one.end.back() == '\0' && MayBeReadInParts(store_, wanted)));
   });
   if (found == found_.end()) return nullptr;
   std::rotate(found_.begin(), found, std::next(found));
@@ -285,24 +309,29 @@ Result<std::optional<feed::Found>> Changes::Read(const feed::Wanted& wanted) {
     bytes += change.key().size() + change.before().size() + change.after().size();
     *found.add_changes() = std::move(change);
   }
-  found.set_at(end);
+  const bool is_part = end > wanted.at() && !ReachesEnd(*window, wanted);
+  found.set_at(is_part ? wanted.at() : end);
+  if (is_part) found.set_key(window->end.substr(0, window->end.size() - 1));
   return found;
 }
 
 // Of each key only the versions of that time are looked at, but for one on either side. Other keys
 // may still have intents of that time.
 Result<bool> Changes::Find(const feed::Wanted& wanted, Walk& walk) {
-  const HybridTime from(wanted.at()), to(wanted.before());
+  // The rest of a time is looked for alone, so that the parts of a large commit take one pass.
+  const HybridTime from(wanted.at());
+  const HybridTime to(wanted.key().empty() ? wanted.before()
+                                           : std::min(wanted.before(), wanted.at() + 1));
+  const std::string begin = FirstKeyWanted(wanted);
   if (walk.state != state_) {
-    walk = {
-        .found = ChangeWindow{.from = from, .to = to, .begin = wanted.begin(), .end = wanted.end()},
-        .state = state_};
+    walk = {.found = ChangeWindow{.from = from, .to = to, .begin = begin, .end = wanted.end()},
+            .state = state_};
   }
-  const auto at =
-      store_.engine().Iterate(std::max(walk.next, kv::layout::KeyPrefix(wanted.begin())),
-                              layout::VersionsEnd(wanted.end()));
+  const auto at = store_.engine().Iterate(std::max(walk.next, kv::layout::KeyPrefix(begin)),
+                                          layout::VersionsEnd(wanted.end()));
   std::size_t looked = 0;
   std::string scratch;
+  const bool may_stop = MayBeReadInParts(store_, wanted);
   for (at->SeekToFirst(); at->Valid(); ++looked) {
     if (looked == kLookedAtMax) {
       walk.next = at->key();
@@ -315,6 +344,11 @@ Result<bool> Changes::Find(const feed::Wanted& wanted, Walk& walk) {
       const auto key = kv::layout::UserKey(record->prefix, scratch);
       if (!key) return Corrupt("ranges: version");
       walk.found->Add(written, std::string(*key));
+      if (may_stop && walk.found->bytes > ChangeWindow::kBytesMax) {
+        walk.found->to = HybridTime(from.value + 1);
+        walk.found->end = walk.found->written.rbegin()->key + '\0';
+        break;
+      }
     }
     const std::string prefix(record->prefix);
     at->Next();

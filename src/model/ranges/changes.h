@@ -26,8 +26,8 @@ struct ChangeWindow {
   std::size_t bytes = 0;
 
   void Add(HybridTime at, std::string key);
-  /// Makes it end, or begin, so late, or so early, that it has no more than kBytesMax. What was
-  /// written at one time stays together: of that alone there may be more.
+  /// Makes it end, or begin, so late, or so early, that it has no more than kBytesMax. Only what
+  /// was written at `from` stays when it ends earlier; Changes::Find then limits it by its keys.
   void EndEarlier();
   void BeginLater();
   static constexpr std::size_t kBytesMax = 4u << 20;

@@ -43,8 +43,8 @@ class ShardWithHistory {
     Apply(request);
   }
 
-  /// One command that writes some keys at one time.
-  void Write() {
+  /// One command that writes some keys at one time, and `long_keys` more of 64 KiB.
+  void Write(std::uint64_t long_keys = 0) {
     now_ += 1 + random_.Below(3) + (random_.Chance(0.02) ? (kHistoryMs / 3) << 16 : 0);
     if (random_.Chance(0.05)) DeleteRange();
     txn::Request request;
@@ -57,6 +57,9 @@ class ShardWithHistory {
       auto& value = changes[std::string(1, static_cast<char>('a' + random_.Below(12)))];
       if (random_.Chance(0.7)) value = std::to_string(random_.Below(1000));
     }
+    for (std::uint64_t n = 0; n < long_keys; ++n)
+      changes[static_cast<char>('a' + n % 12) + std::to_string(n) + std::string(64u << 10, 'k')] =
+          "v";
     for (const auto& [key, value] : changes) {
       txn::Mutation& mutation = *write.add_mutations();
       mutation.set_key(key);
@@ -82,6 +85,7 @@ class ShardWithHistory {
       if (!*found) {
         for (walk = {}; !*changes.Find(wanted, walk);) {
         }
+        largest_window = std::max(largest_window, walk.found->bytes);
         continue;
       }
       for (const feed::Change& one : (*found)->changes()) {
@@ -119,6 +123,7 @@ class ShardWithHistory {
   bool has_history() const { return !all_.empty(); }
   Store& store() { return store_; }
   Random& random() { return random_; }
+  std::size_t largest_window = 0;
 
  private:
   void Apply(const txn::Request& request) {
@@ -159,6 +164,23 @@ TEST(RangeChanges, AreAllThatWasWritten) {
   }
   EXPECT_GT(told, 5000u);
   EXPECT_GT(behind, 100u);
+}
+
+TEST(RangeChanges, OfALargeCommitAreFoundInParts) {
+  for (std::uint64_t seed = 1; seed <= 3; ++seed) {
+    ShardWithHistory shard(seed);
+    std::optional<Changes> changes;
+    if (seed != 1) changes.emplace(shard.store());
+    for (const std::uint64_t long_keys : {0, 160, 0, 100, 0}) shard.Write(long_keys);
+    if (!changes) changes.emplace(shard.store());
+    for (int round = 0; round < 8; ++round) {
+      const feed::Wanted wanted = shard.Wish();
+      const auto read = shard.Read(*changes, wanted);
+      ASSERT_TRUE(read == shard.Expected(wanted)) << "seed " << seed << " round " << round;
+    }
+    EXPECT_GT(shard.largest_window, ChangeWindow::kBytesMax) << seed;
+    EXPECT_LT(shard.largest_window, ChangeWindow::kBytesMax + (128u << 10)) << seed;
+  }
 }
 
 // A transaction that is open while other keys are walked over is told of once it is committed.
@@ -208,7 +230,7 @@ TEST(RangeChanges, AreKnownOfKeysThatWereWantedOnly) {
   EXPECT_EQ(count(), 1);
 }
 
-// What there is no room for is not claimed; what was written at one time stays together.
+// What there is no room for is not claimed.
 TEST(RangeChanges, SayWhatTheyHaveRoomFor) {
   const std::string large(ChangeWindow::kBytesMax / 4, 'k');
   ChangeWindow latest{.from = HybridTime(10)};

@@ -49,8 +49,8 @@ def a_large_transaction_stays_within_the_memory_bound():
         def receive():
             words = [f"{PROGRAMS}/pg_recvlogical", "-d", url(demo), "--slot", "feed", "--start", "--no-loop", "--endpos", end, "-f", "-"]
             with subprocess.Popen(words, stdout=subprocess.PIPE) as reader:
-                kinds = bytes(line[0] for line in reader.stdout)
-            claim(kinds == b"B" + b"t" * ROWS + b"C", "it arrives as one transaction", len(kinds))
+                lines = [int(line.split(b":")[3].split()[0]) if line.startswith(b"table") else line[:1] for line in reader.stdout]
+            claim(lines == [b"B", *range(1, ROWS + 1), b"C"], "it arrives as one transaction, each row once", len(lines))
 
         stays_within_memory(demo, f"a transaction of {ROWS} rows", receive)
         counted = f'coterie_sql_replicated_changes_total{{keyspace="postgres"}} {ROWS}'
