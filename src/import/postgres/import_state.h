@@ -39,7 +39,8 @@ class ImportState {
   // These commit it.
   PgStatus CommitCopy(const SourceTable& table, std::uint64_t snapshot_lsn);
   PgStatus CommitChanges(std::uint64_t lsn);
-  /// Runs those that are left of a stage, each in a transaction. `report` is told each name.
+  /// Runs the remaining definitions up to `stage`, each in its own transaction. It calls `report`
+  /// with the name of each.
   PgStatus RunDefinitions(Definition::Stage stage, void (*report)(const std::string&));
   /// Only the removal of the slot and of the state is left.
   PgStatus MarkCompared();

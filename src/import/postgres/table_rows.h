@@ -11,8 +11,8 @@
 // Copying and comparing whole tables, and what else replication does not carry.
 namespace coterie::cli::postgres {
 
-/// Adds the source's rows to the target's table, and returns their number. `progress` is told that
-/// number now and then.
+/// Adds the source's rows to the target's table, and returns their number. It calls `progress`
+/// periodically with the number of rows copied so far.
 PgResult<std::uint64_t> CopyRows(PgConnection& source, PgConnection& target,
                                  const SourceTable& table,
                                  const std::function<void(std::uint64_t)>& progress);

@@ -243,7 +243,7 @@ const ChangeWindow* Changes::WindowOf(const feed::Wanted& wanted) {
   const auto found = std::ranges::find_if(found_, [&](const ChangeWindow& one) {
     if (at < one.from || at >= one.to) return false;
     if (one.to.value > at.value + 1) return one.begin <= wanted.begin() && ReachesEnd(one, wanted);
-    // Of a single time, any part that has the next key will do.
+    // For a single timestamp, it is enough that the window contains the next key.
     const std::string first = FirstKeyWanted(wanted);
     return one.begin <= first && (ReachesEnd(one, wanted) ||
                                   (first < one.end && one.end.size() > 1 &&
@@ -318,7 +318,7 @@ Result<std::optional<feed::Found>> Changes::Read(const feed::Wanted& wanted) {
 // Of each key only the versions of that time are looked at, but for one on either side. Other keys
 // may still have intents of that time.
 Result<bool> Changes::Find(const feed::Wanted& wanted, Walk& walk) {
-  // The rest of a time is looked for alone, so that the parts of a large commit take one pass.
+  // A window that resumes within a commit covers only its timestamp, so each key is scanned once.
   const HybridTime from(wanted.at());
   const HybridTime to(wanted.key().empty() ? wanted.before()
                                            : std::min(wanted.before(), wanted.at() + 1));

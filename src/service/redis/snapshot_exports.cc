@@ -94,7 +94,7 @@ struct SnapshotExports::Export {
 Status SnapshotExports::Begin(std::uint64_t id, const kv::Store& store,
                               View::Surroundings surroundings) {
   constexpr std::size_t kExportsMax = 8;
-  // Nothing says that a client has gone, so those that have paused make room.
+  // A replica is not notified when a client disconnects, so idle exports are evicted at the limit.
   if (exports_.size() >= kExportsMax) {
     std::erase_if(exports_, [this](const auto& one) {
       return !one.second->is_busy && world_.Now() - one.second->used > 5s;

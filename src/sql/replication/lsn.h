@@ -77,7 +77,7 @@ class LsnCounter {
   /// `keys`: how many it has written. `replaces_tables`: it may have more rows to send than that.
   TransactionLsns Next(std::uint64_t ms, std::uint64_t keys, bool replaces_tables) {
     if (ms != ms_) *this = LsnCounter(ms);
-    // A millisecond has 65,536 timestamps, and each needs room for its commit and its end.
+    // Two LSNs, for the commit and its end, are reserved for each of a millisecond's timestamps.
     constexpr Lsn kRoom = TransactionLsns::kHalf - (Lsn{2} * 65'536) - 1;
     constexpr std::uint64_t kBorrowedMs = 1024;
     const Lsn base = LsnOfMs(ms);

@@ -15,7 +15,7 @@ using runtime::Task;
 
 namespace {
 
-/// Both settings give 600 entries by default.
+/// Half the entries of the first request. Both settings give 600 by default.
 std::size_t SearchWidthOf(const SessionState& session, const catalog::Index& index) {
   const auto setting = [&session](std::string_view name) {
     return text::ParseUnsigned(session.settings.Get(name)).value_or(1);
