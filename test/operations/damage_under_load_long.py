@@ -33,6 +33,9 @@ def change_much(cluster, number):
             retried("and stored", lambda client=client: client.zadd("set", {secrets.token_hex(8): i for i in range(3000)}))
         wait_for("a record is produced", lambda: cluster.coterie("stream", "produce", "compacted", "--key", "key", "value").code == 0)
     does(cluster, "shard", "split", "ranges", f"key/2{number}")
+    # The balancer may answer a split by moving a replica back to a node, which accepts it only after a delay.
+    wait_for("no replica moves", lambda: all(replica["phase"] == "active" for shard in cluster.keyspaces()["ranges"]["shards"]
+                                             for replica in shard["replicas"]))
     does(cluster, "shard", "merge", "ranges", f"key/1{number}")
     does(cluster, "encryption", "rotate")
 
