@@ -125,6 +125,9 @@ Catalog::Keys Catalog::KeysOf(const catalog::Object& object) {
            .links = {{LinkKind::kMember, object.schema(), oid}}};
   for (const Dependency& one : DependenciesOf(object))
     out.links.emplace_back(LinkKind::kDependent, DefiningType(one.object), oid);
+  // Each write looks for publications, which are so found without a walk over all objects.
+  if (object.has_publication())
+    out.links.emplace_back(LinkKind::kDependent, SystemTableOf(ObjectKind::kPublication), oid);
   return out;
 }
 

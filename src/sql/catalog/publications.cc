@@ -2,9 +2,19 @@
 
 #include <fmt/format.h>
 
+#include <algorithm>
+
 #include "sql/catalog/inheritance.h"
 
 namespace coterie::sql {
+
+namespace {
+
+std::vector<Oid> PublicationsOf(const Catalog& catalog) {
+  return catalog.DependentsOf(SystemTableOf(ObjectKind::kPublication));
+}
+
+}  // namespace
 
 ObjectPtr FindPublication(const Catalog& catalog, std::string_view name) {
   return catalog.FindObject(ObjectKind::kPublication, kPgCatalog, name);
@@ -65,10 +75,18 @@ std::optional<Published> PublishedAs(const Catalog& catalog, const catalog::Obje
 }
 
 bool IsPublished(const Catalog& catalog, const TablePtr& table) {
-  for (const auto& [oid, object] : catalog.objects()) {
-    if (object->has_publication() && PublishedAs(catalog, *object, table)) return true;
-  }
-  return false;
+  return std::ranges::any_of(PublicationsOf(catalog), [&](Oid publication) {
+    return PublishedAs(catalog, *catalog.FindObject(publication), table).has_value();
+  });
+}
+
+bool IsPublishedInPart(const Catalog& catalog, const TablePtr& table) {
+  return std::ranges::any_of(PublicationsOf(catalog), [&](Oid publication) {
+    const ObjectPtr object = catalog.FindObject(publication);
+    const catalog::Publication& takes = object->publication();
+    const bool takes_all = takes.inserts() && takes.updates() && takes.deletes();
+    return !takes_all && PublishedAs(catalog, *object, table);
+  });
 }
 
 std::vector<Published> TablesOfPublication(const Catalog& catalog,

@@ -27,6 +27,8 @@ bool IsPublishable(const Table& table);
 
 /// Whether any publication publishes its rows.
 bool IsPublished(const Catalog& catalog, const TablePtr& table);
+/// Whether a publication that leaves out inserts, updates or deletes does (change_log.h).
+bool IsPublishedInPart(const Catalog& catalog, const TablePtr& table);
 /// A rewrite of a published table keeps it, and any other new storage changes it.
 inline std::uint32_t OriginalStorageOf(const catalog::Relation& table) {
   return table.first_storage() != 0 ? table.first_storage() : table.storage();

@@ -1,5 +1,6 @@
 #pragma once
 
+#include <algorithm>
 #include <array>
 #include <map>
 #include <memory>
@@ -31,6 +32,7 @@ struct SelectedTable {
   bool truncates = false;
 
   const Action& of(RowAction action) const { return actions[static_cast<std::size_t>(action)]; }
+  bool has_all_actions() const { return std::ranges::all_of(actions, &Action::published); }
 };
 
 /// Which tables, columns and rows a consumer's publications select in one version of the catalog.

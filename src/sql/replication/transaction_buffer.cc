@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <bit>
 
+#include "sql/catalog/change_log.h"
 #include "sql/catalog/layout.h"
 #include "sql/catalog/publications.h"
 #include "sql/state/session_state.h"
@@ -76,6 +77,20 @@ void TransactionBuffer::NoteIndexChange(const Table& table, std::uint32_t storag
   if (before && after && before->row_key != after->row_key) passes_values_.insert(table.oid());
 }
 
+SqlStatus TransactionBuffer::AddLogRecord(Oid table, std::string record,
+                                          TableSelection& selection) {
+  const TablePtr found = after_->Find(table);
+  if (found == nullptr || replaced_.contains(table) || rewritten_.contains(table)) return {};
+  COT_ASSIGN(const SelectedTable* const selected, selection.Find(found));
+  if (selected == nullptr || selected->has_all_actions()) return {};
+  logged_.insert(table);
+  Row row(3);
+  row[kTable].SetInteger(table);
+  row[kAfter] = Datum(std::move(record));
+  file_.Add(row, &log_);
+  return {};
+}
+
 SqlStatus TransactionBuffer::Add(feed::Change& change, TableSelection& selection) {
   static const std::string rows = StorageKey(0);
   ++keys_;
@@ -85,12 +100,17 @@ SqlStatus TransactionBuffer::Add(feed::Change& change, TableSelection& selection
     file_.Add({Datum::Text(change.after())}, &messages_[message.transactional() ? 1 : 0]);
   }
   if (!HasKindOf(change.key(), rows) || (!change.has_before() && !change.has_after())) return {};
+  if (const std::optional<Oid> table = TableOfChangeLogKey(change.key())) {
+    if (!change.has_after()) return {};
+    return AddLogRecord(*table, std::move(*change.mutable_after()), selection);
+  }
   if (const std::uint32_t storage = StorageOf(change.key()); storage != storage_) {
     storage_ = storage;
     table_ = after_->TableOfStorage(storage);
   }
   if (table_ == nullptr || !table_->is_table()) return {};
-  if (replaced_.contains(table_->oid()) || rewritten_.contains(table_->oid())) return {};
+  const Oid oid = table_->oid();
+  if (replaced_.contains(oid) || rewritten_.contains(oid) || IsLogged(oid)) return {};
   if (table_->stored.storage() != storage_) {
     NoteIndexChange(*table_, storage_, change);
     return {};
@@ -100,9 +120,9 @@ SqlStatus TransactionBuffer::Add(feed::Change& change, TableSelection& selection
   if (!change.has_before()) action = RowAction::kInsert;
   if (!change.has_after()) action = RowAction::kDelete;
   if (selected == nullptr || !selected->of(action).published) return {};
-  if (action == RowAction::kUpdate) ++updates_[table_->oid()];
+  if (action == RowAction::kUpdate) ++updates_[oid];
   Row row(3);
-  row[kTable].SetInteger(table_->oid());
+  row[kTable].SetInteger(oid);
   if (change.has_before()) row[kBefore] = Datum(std::move(*change.mutable_before()));
   if (change.has_after()) row[kAfter] = Datum(std::move(*change.mutable_after()));
   AddRow(action, row);

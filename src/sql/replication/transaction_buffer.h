@@ -47,6 +47,11 @@ class TransactionBuffer {
   runtime::Task<SqlResult<Batch>> Read(RowAction action);
   /// Has the new row of an update be read among the inserts. Its kBefore is then true.
   void DeferToInserts(const Row& update);
+  /// Whether the table's changes are to be sent from the change log, instead of as their net
+  /// effect.
+  bool IsLogged(Oid table) const { return logged_.contains(table); }
+  /// As Read, for the records of those tables in their order. kAfter has the stored record.
+  runtime::Task<SqlResult<Batch>> ReadLog() { return file_.Read(&log_); }
   /// The same for messages, as rows of one stored catalog::LogicalMessage.
   runtime::Task<SqlResult<Batch>> ReadMessages(bool transactional);
   Execution& execution() { return x_; }
@@ -56,6 +61,7 @@ class TransactionBuffer {
     return runs_[static_cast<std::size_t>(action)];
   }
   void AddRow(RowAction action, const Row& row);
+  SqlStatus AddLogRecord(Oid table, std::string record, TableSelection& selection);
   void NoteIndexChange(const Table& table, std::uint32_t storage, const feed::Change& change);
 
   const std::uint64_t at_;
@@ -65,6 +71,7 @@ class TransactionBuffer {
   std::vector<std::optional<std::string>> entries_;
   std::map<Oid, TableChanged> replaced_;
   std::set<Oid> rewritten_;  // nothing is sent of them
+  std::set<Oid> logged_;
   std::uint64_t keys_ = 0;
   std::uint32_t storage_ = 0;  // of the last change
   TablePtr table_;             // that has it
@@ -76,6 +83,7 @@ class TransactionBuffer {
   SpillFile file_{x_};
   std::array<SpillFile::Run, kRowActions> runs_{};
   std::array<SpillFile::Run, 2> messages_{};
+  SpillFile::Run log_{};
 };
 
 }  // namespace coterie::sql

@@ -1,9 +1,11 @@
 #include "sql/replication/transaction_sender.h"
 
 #include <algorithm>
+#include <array>
 #include <set>
 
 #include "base/prefix_end.h"
+#include "sql/catalog/insert_log.h"
 #include "sql/catalog/large_row.h"
 #include "sql/catalog/layout.h"
 #include "sql/state/session_state.h"
@@ -45,6 +47,7 @@ class TransactionSender {
   Task<SqlResult<Sent>> Run() {
     COT_CO_TRY(co_await SendMessages(/*transactional=*/false));
     if (!transaction_.replaced().empty()) COT_CO_TRY(co_await SendRemovals());
+    COT_CO_TRY(co_await SendLog());
     for (const RowAction action : {RowAction::kDelete, RowAction::kUpdate, RowAction::kInsert}) {
       while (!stopped_ && transaction_.has_rows(action)) COT_CO_TRY(co_await SendBatch(action));
     }
@@ -141,6 +144,8 @@ class TransactionSender {
     for (const Row& buffered : batch) {
       if (stopped_) break;
       const auto oid = static_cast<Oid>(buffered[Buffer::kTable].integer());
+      // The log of a placed table follows its rows.
+      if (transaction_.IsLogged(oid)) continue;
       COT_CO_ASSIGN(const SelectedTable* const table,
                     selection_.Find(selection_.catalog()->Find(oid)));
       Datum before = buffered[Buffer::kBefore];
@@ -159,6 +164,44 @@ class TransactionSender {
       co_await Pace(stored.size());
     }
     co_return SqlStatus();
+  }
+
+  Task<SqlStatus> SendLog() {
+    while (!stopped_) {
+      COT_CO_ASSIGN(Batch batch, co_await transaction_.ReadLog());
+      if (batch.empty()) break;
+      for (Row& buffered : batch) {
+        if (stopped_) break;
+        const auto oid = static_cast<Oid>(buffered[TransactionBuffer::kTable].integer());
+        COT_CO_ASSIGN(const SelectedTable* const table,
+                      selection_.Find(selection_.catalog()->Find(oid)));
+        Datum& record = buffered[TransactionBuffer::kAfter];
+        BufferMemory memory(transaction_.execution());
+        COT_CO_TRY(co_await LoadLargeRow(&record, /*before=*/false, &memory));
+        Row change(2);
+        COT_CO_TRY(DecodeValues(InsertLogTable()->types, record.text(), change));
+        COT_CO_TRY(co_await SendLogged(table, &change));
+        co_await Pace(record.text().size());
+      }
+    }
+    co_return SqlStatus();
+  }
+
+  /// `change`: the stored row before and after, or NULL.
+  Task<SqlStatus> SendLogged(const SelectedTable* table, const Row* change) {
+    RowAction action = RowAction::kUpdate;
+    if (change->front().is_null()) action = RowAction::kInsert;
+    if (change->back().is_null()) action = RowAction::kDelete;
+    if (!table->of(action).published) co_return SqlStatus();
+    std::array<std::optional<SentRow>, 2> rows;
+    for (std::size_t i = 0; i < rows.size(); ++i) {
+      if ((*change)[i].is_null()) continue;
+      COT_CO_ASSIGN(rows[i], co_await selection_.Select(table, table->table.get(), action,
+                                                        (*change)[i].text()));
+    }
+    const auto& [before, after] = rows;
+    if (!before && !after) co_return SqlStatus();
+    co_return SendChange(*table, before ? &*before : nullptr, after ? &*after : nullptr);
   }
 
   /// An insert or a delete, if it passes the row filters of `filter`.

@@ -14,6 +14,6 @@ coterie_library(coterie_sql_run
           write/plain_remover.cc write/range_delete.cc write/sorted_entries.cc write/routing.cc write/row_changer.cc write/row_changes.cc write/storage_loader.cc
           write/table_loader.cc write/triggers.cc write/tsvector_trigger.cc
           index/amcheck.cc index/row_entries.cc index/stale_entries.cc index/value_records.cc row_version.cc
-          reached_tables.cc write/logged_inserts.cc scan/scan_prefetcher.cc
+          reached_tables.cc write/logged_changes.cc write/logged_inserts.cc scan/scan_prefetcher.cc
           copy/copy_characters.cc copy/copy_fields.cc copy/copy_lines.cc copy/copy_text_reader.cc copy/copy_text_writer.cc
   DEPS coterie_sql_bind OpenSSL::Crypto)

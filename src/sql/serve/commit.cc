@@ -6,7 +6,9 @@
 
 #include "sql/catalog/building.h"
 #include "sql/catalog/inheritance.h"
+#include "sql/catalog/insert_log.h"
 #include "sql/catalog/layout.h"
+#include "sql/catalog/publications.h"
 #include "sql/effects/committing.h"
 #include "sql/mutants.h"
 #include "sql/run/constraints/deferred_keys.h"
@@ -95,6 +97,15 @@ SqlStatus CheckRewritesOfPublishedTables(const SessionState& session, const Work
                  .hint = "Run ALTER TABLE in a transaction of its own."});
   }
   return {};
+}
+
+/// Slots read the records from the history, so they can go once they are committed.
+void TrimChangeLogs(SessionState& session, const Work& work) {
+  for (const auto& [oid, then] : work.written()) {
+    const TablePtr table = then->Find(oid);
+    if (table != nullptr && IsPublishedInPart(*then, table))
+      session.database.Sweep({InsertLogStorage(table->stored.storage())});
+  }
 }
 
 }  // namespace
@@ -230,6 +241,7 @@ Task<SqlStatus> SqlSession::Commit() {
     if (done) done = state_.database.locks().Check(state_);
     if (done && id != 0) done = ids.MarkCommit(id, work.get());
     if (done) done = co_await work->Commit();
+    if (done) TrimChangeLogs(state_, *work);
     if (done) vector_storages = std::move(work->vector_storages);
     if (!done && id != 0 && !done.error().Is("40003")) ids.Unmark(id);
     if (done && work->has_written()) state_.wrote_at = std::max(state_.wrote_at, work->at());

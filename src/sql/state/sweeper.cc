@@ -8,6 +8,7 @@
 
 #include "base/knob.h"
 #include "base/prefix_end.h"
+#include "sql/catalog/insert_log.h"
 #include "sql/catalog/layout.h"
 #include "sql/state/database.h"
 
@@ -44,8 +45,14 @@ struct Sweeper::Round {
 Sweeper::Sweeper(Database& database) : database_(database), added_(database.world().executor()) {}
 
 void Sweeper::Add(std::span<const std::uint32_t> storages) {
-  if (storages.empty()) return;
-  storages_.insert(storages_.end(), storages.begin(), storages.end());
+  for (const std::uint32_t storage : storages) {
+    if (storage == InsertLogStorage(storage)) {
+      change_log_.Wake(storage);
+    } else {
+      storages_.push_back(storage);
+    }
+  }
+  if (storages_.empty()) return;
   added_.NotifyAll();
   if (!scope_.empty()) return;
   runtime::JobSpec spec{.kind = runtime::JobKind::kPurge,

@@ -8,10 +8,9 @@
 #include "runtime/jobs.h"
 #include "runtime/scope.h"
 #include "runtime/sync.h"
+#include "sql/state/log_trimming.h"
 
 namespace coterie::sql {
-
-class Database;
 
 /// The job that removes the data of storages that no object has any more. Each has a record
 /// (GarbageKey) until it is gone, so what a node leaves undone is found again after a restart.
@@ -20,6 +19,7 @@ class Sweeper {
   /// `database` owns it.
   explicit Sweeper(Database& database);
 
+  /// Of the storage of a log, only the change log is removed.
   void Add(std::span<const std::uint32_t> storages);
 
  private:
@@ -30,6 +30,7 @@ class Sweeper {
 
   Database& database_;
   std::deque<std::uint32_t> storages_;
+  ChangeLogTrimmer change_log_{database_};
   runtime::Notification added_;
   runtime::Scope scope_;
 };

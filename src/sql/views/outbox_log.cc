@@ -15,6 +15,7 @@
 #include "sql/catalog/large_row.h"
 #include "sql/catalog/layout.h"
 #include "sql/state/catalog_reader.h"
+#include "sql/state/log_trimming.h"
 #include "sql/state/prepared.h"
 #include "sql/state/work.h"
 #include "sql/views/table_feed.h"
@@ -101,41 +102,11 @@ Task<Status> EditMarks(node::ViewHost host, std::string keyspace, const MarkEdit
   }
 }
 
-Task<Status> RemoveLogKeys(node::RangeTransaction* transaction,
-                           const std::vector<std::string>* keys) {
-  for (const std::string& key : *keys) COT_CO_TRY(transaction->Remove(key));
-  co_return Ok();
-}
-
-void AddKeysOfLogRecord(const std::string& key, std::string_view stored,
-                        std::vector<std::string>* keys) {
-  keys->push_back(key);
-  const std::optional<LargeRow> large =
-      IsLargeRow(stored) ? LargeRow::Decode(stored) : std::nullopt;
-  for (std::size_t i = 0; large && i < large->chunks(); ++i) keys->push_back(large->ChunkKey(i));
-}
-
-Task<Status> TrimInsertLog(node::ViewHost host, std::string database,
-                           std::vector<std::string> keys) {
-  if (keys.empty()) co_return Ok();
-  const auto remove = [&keys](node::RangeTransaction& t) { return RemoveLogKeys(&t, &keys); };
-  COT_CO_TRY(co_await host.directory->ranges()->Run(std::move(database), remove,
-                                                    host.world->Now() + kInsertLogTimeout));
-  co_return Ok();
-}
-
 Task<Status> TrimInsertLogPrefix(node::ViewHost host, std::string database, std::string prefix) {
   txn::ScanPart part{.begin = prefix, .end = PrefixEnd(prefix)};
   while (!part.begin.empty()) {
-    COT_CO_ASSIGN(const auto reader, host.directory->ranges()->Begin(
-                                         database, {.isolation = txn::Isolation::kSnapshot},
-                                         host.world->Now() + kInsertLogTimeout));
-    COT_CO_ASSIGN(const txn::ScanPage page, co_await reader->ScanSome(part));
-    std::vector<std::string> keys;
-    keys.reserve(page.items.size());
-    for (const txn::Item& item : page.items) AddKeysOfLogRecord(item.key(), item.value(), &keys);
-    COT_CO_TRY(co_await TrimInsertLog(host, database, std::move(keys)));
-    part.begin = page.next;
+    COT_CO_ASSIGN(part.begin,
+                  co_await TrimLogPage(host.world, host.directory->ranges(), database, part));
   }
   co_return Ok();
 }
@@ -155,7 +126,8 @@ class InsertLogKeeper final : public node::Feed {
     std::vector<std::string> published = std::exchange(passed_on_, {});
     // A restored database has the same keys, and its records may have to be published again.
     if (std::exchange(read_from_, FirstShard()) != FirstShard()) published.clear();
-    COT_CO_TRY(co_await TrimInsertLog(host_, outbox_.from(0), std::move(published)));
+    COT_CO_TRY(co_await TrimLogKeys(host_.world, host_.directory->ranges(), outbox_.from(0),
+                                    std::move(published)));
     COT_CO_ASSIGN(feed::Page page, co_await changes_->Next(bytes, until));
     for (feed::Change& change : *page.mutable_changes()) {
       if (!change.has_after()) continue;

@@ -1,6 +1,8 @@
 #!/usr/bin/env python3
 """Publications, slots and output plugins behave as PostgreSQL's, and its subscribers stay equal."""
 
+import itertools
+import json
 import os
 import random
 import re
@@ -192,6 +194,67 @@ def only_published_changes_arrive(pair):
     await_equal(*subscribers, ["a"], "both subscribers have the same rows")
 
 
+def drawn_change(draw):
+    n, m = draw.randrange(8), draw.randrange(8)
+    text = f"repeat('x', {draw.choice([1] * 30 + [1_200_000])}) || {m}"
+    table = draw.choice(["a", "p"])
+    return draw.choice([
+        f"INSERT INTO {table} VALUES ({n}, {m}, {text})", f"UPDATE {table} SET id = {m}, t = {text} WHERE id = {n}",
+        f"INSERT INTO {table} VALUES ({n}, {m}) ON CONFLICT (id) DO UPDATE SET n = {m}, t = NULL", f"DELETE FROM {table} WHERE id = {n}",
+        f"MERGE INTO a USING (SELECT {n} AS k) s ON id = k WHEN MATCHED THEN DELETE WHEN NOT MATCHED THEN INSERT VALUES (k, {m})",
+        f"INSERT INTO kid VALUES ({n}, {n}) ON CONFLICT DO NOTHING", f"SAVEPOINT s; DELETE FROM {table}; ROLLBACK TO s"])
+
+
+def first_row_key(demo):
+    """The change log is storage 0, which precedes all tables."""
+    page = json.loads(does(demo, "kv", "scan", "postgres", "--from", "\x01t", "--limit", "1", "--output", "json"))
+    return page["results"][0]["items"][0]["key"]
+
+
+def partial_publications_get_each_change(pair):
+    """The net effect of a transaction would mix the actions that a publication has with those that it leaves out."""
+    await_version(pair.ours)
+    publications = {"kept": "insert, update", "added": "insert", "changed": "update, delete"}
+    pair.prepare("CREATE TABLE a (id int PRIMARY KEY, n int, t text)", "CREATE TABLE p (LIKE a INCLUDING ALL) PARTITION BY RANGE (id)",
+                 "CREATE TABLE low PARTITION OF p FOR VALUES FROM (0) TO (4)", "CREATE TABLE high PARTITION OF p DEFAULT",
+                 "CREATE TABLE kid (id int PRIMARY KEY, a int UNIQUE REFERENCES a ON DELETE CASCADE ON UPDATE CASCADE)",
+                 "CREATE TABLE bulk (id int PRIMARY KEY, n int)",
+                 *(f"CREATE PUBLICATION {name} FOR TABLE a WHERE (id <> 5), p, bulk WITH (publish = '{actions}', publish_via_partition_root)"
+                   for name, actions in publications.items()),
+                 "ALTER PUBLICATION changed ADD TABLE kid", "SELECT pg_create_logical_replication_slot('each', 'pgoutput')")
+
+    def compare(what, order=list):
+        for name in publications:
+            ours, theirs = (order(rows(one, "SELECT chr(get_byte(data, 0)), md5(substr(data, 6)) FROM pg_logical_slot_peek_binary_changes("
+                                       "'each', NULL, NULL, 'proto_version', '1', 'publication_names', %s) "
+                                       "WHERE substr(data, 1, 1) IN ('I', 'U', 'D')", name)) for one in (pair.ours, pair.theirs))
+            claim(ours and ours == theirs, f"publication {name} has the same changes for {what}",
+                  [(one, other) for one, other in itertools.zip_longest(ours, theirs) if one != other][:9])
+        pair.prepare("SELECT pg_replication_slot_advance('each', pg_current_wal_lsn())")
+
+    draw = random.Random(int(os.environ.get("SEED", "1")))
+    for _ in range(300):
+        text = "BEGIN; " + "; ".join(drawn_change(draw) for _ in range(draw.randint(1, 4)))
+        states = [state_of(one, text) for one in (pair.ours, pair.theirs)]
+        claim(states[0] == states[1], "both run a drawn transaction alike", text, states)
+        pair.prepare("COMMIT")
+    compare("drawn transactions")
+    pair.prepare("INSERT INTO bulk SELECT g, g FROM generate_series(1, 30000) g", "UPDATE bulk SET id = -id WHERE id <= 3000",
+                 "DELETE FROM bulk WHERE n % 3 = 0", "BEGIN; INSERT INTO bulk VALUES (0, 0); DELETE FROM bulk; COMMIT")
+    compare("large statements", sorted)
+    wait_for("the change log is emptied", lambda: first_row_key(pair.demo)[2:6] != "\0\0\0\0")
+
+    # Its first change is not in the log, so a slot could not send the transaction whole.
+    early = connect(url(pair.demo))
+    rows(early, "BEGIN; INSERT INTO kid VALUES (100, NULL)")
+    rows(pair.ours, "CREATE TABLE late (id int PRIMARY KEY)")
+    rows(early, "INSERT INTO late VALUES (1)")
+    rows(pair.ours, "ALTER PUBLICATION added ADD TABLE late")
+    claim(state_of(early, "COMMIT") == "40001", "a writer that has missed the publication cannot commit")
+    rows(pair.ours, "DROP TABLE late")
+    pair.prepare("SELECT pg_drop_replication_slot('each')", f"DROP PUBLICATION {', '.join(publications)}", "DROP TABLE kid, a, p, bulk")
+
+
 def slots_have_one_reader_and_an_exact_snapshot(pair):
     plain = connect(url(pair.demo))
     await_version(plain)
@@ -229,4 +292,4 @@ if __name__ == "__main__":
     os.environ["PEER_OPTIONS"] = PEER_OPTIONS
     run_beside_postgres()
     main(publications_are_defined_alike, changes_are_decoded_alike, a_subscriber_stays_equal, only_published_changes_arrive,
-         slots_have_one_reader_and_an_exact_snapshot, cluster=Pair())
+         partial_publications_get_each_change, slots_have_one_reader_and_an_exact_snapshot, cluster=Pair())

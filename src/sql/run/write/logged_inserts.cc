@@ -42,25 +42,26 @@ void WarnIfOutboxIsGone(SessionState& session, const Table& outbox, const std::s
 runtime::Task<SqlStatus> LogInsertsFor(Execution* x, const std::string* view, const Table* outbox,
                                        const Table* table, std::span<const Row> rows) {
   WarnIfOutboxIsGone(x->session, *outbox, *view);
-  const Table* const log = InsertLogTable().get();
   const std::string prefix = InsertLogPrefix(table->stored.storage(), *view);
   Row record(2);
   record[0] = Datum(DescribeLoggedRows(*x->session.catalog, *outbox, *table));
   for (const Row& row : rows) {
     record[1] = Datum(EncodeValues(table->types, std::span(row).first(table->types.size())));
-    // These keys are unique, so they need no lock, and they ascend within a session.
-    std::string key = prefix + x->session.NewRowKey();
-    if (MayBeLarge(record)) {
-      COT_CO_TRY(co_await PutLargeRow(x, log, std::move(key), &record));
-    } else {
-      COT_CO_TRY(x->work.Put(std::move(key), EncodeValues(log->types, record)));
-    }
-    if (x->work.IsFull()) COT_CO_TRY(co_await x->work.Flush());
+    // These keys ascend within a session.
+    COT_CO_TRY(co_await PutLogRecord(x, prefix + x->session.NewRowKey(), &record));
   }
   co_return SqlStatus();
 }
 
 }  // namespace
+
+runtime::Task<SqlStatus> PutLogRecord(Execution* x, std::string key, const Row* record) {
+  const Table* const log = InsertLogTable().get();
+  if (MayBeLarge(*record)) co_return co_await PutLargeRow(x, log, std::move(key), record);
+  COT_CO_TRY(x->work.Put(std::move(key), EncodeValues(log->types, *record)));
+  if (x->work.IsFull()) COT_CO_TRY(co_await x->work.Flush());
+  co_return SqlStatus();
+}
 
 bool LogsInserts(const Execution& x, const TablePtr& table) {
   if (!table->is_partition()) return HasOutboxMark(table->stored);

@@ -1,6 +1,7 @@
 #pragma once
 
 #include <span>
+#include <string>
 
 #include "sql/catalog/catalog.h"
 #include "sql/run/execution.h"
@@ -12,5 +13,8 @@ bool LogsInserts(const Execution& x, const TablePtr& table);
 
 /// Adds rows that a statement has just inserted to the insert log (catalog/insert_log.h).
 runtime::Task<SqlStatus> LogInserts(Execution* x, TablePtr table, std::span<const Row> rows);
+
+/// Writes a row of InsertLogTable. Its key is unique, so it needs no lock.
+runtime::Task<SqlStatus> PutLogRecord(Execution* x, std::string key, const Row* record);
 
 }  // namespace coterie::sql

@@ -5,6 +5,7 @@
 
 #include "sql/catalog/inverted_layout.h"
 #include "sql/run/large_rows.h"
+#include "sql/run/write/logged_changes.h"
 #include "sql/run/write/sorted_entries.h"
 #include "sql/state/session_state.h"
 #include "sql/state/work.h"
@@ -17,7 +18,8 @@ bool PlainRemover::Suits(const Modify& plan, const Execution& execution) {
            rule.predicate.empty() && (!rule.index->unique() || !execution.work.locks_rows());
   };
   return plan.remove && plan.returning.empty() && plan.places.first == 0 &&
-         std::ranges::all_of(plan.rules->entries, is_plain);
+         std::ranges::all_of(plan.rules->entries, is_plain) &&
+         !LogsChanges(execution, plan.rules->table);
 }
 
 PlainRemover::PlainRemover(const Modify& plan, Execution& execution, SortedEntries* entries)

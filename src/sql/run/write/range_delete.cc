@@ -15,6 +15,7 @@
 #include "sql/run/scan/scan_counts.h"
 #include "sql/run/scan/table_pager.h"
 #include "sql/run/table_stream.h"
+#include "sql/run/write/logged_changes.h"
 #include "sql/state/session_state.h"
 #include "sql/state/work.h"
 #include "txn/writes.h"
@@ -100,7 +101,7 @@ Task<SqlResult<std::optional<std::uint64_t>>> DeleteByRange(const Modify* plan,
                                                             const TableScan* scan, Execution* x,
                                                             Frame frame, std::uint64_t rows_min) {
   Work& work = x->work;
-  if (!DeletesRanges(*plan, *scan)) co_return std::nullopt;
+  if (!DeletesRanges(*plan, *scan) || LogsChanges(*x, plan->rules->table)) co_return std::nullopt;
   COT_CO_ASSIGN(std::vector<KeySpan> rows, co_await SpansOf(scan, x, frame));
   if (rows.empty() || rows.size() > kDeletedRangesMax) co_return std::nullopt;
   std::ranges::sort(rows, {}, &KeySpan::begin);

@@ -11,6 +11,7 @@
 #include "sql/mutants.h"
 #include "sql/run/reached_tables.h"
 #include "sql/run/spill/row_store.h"
+#include "sql/run/write/logged_changes.h"
 #include "sql/state/session_state.h"
 #include "sql/state/work.h"
 
@@ -40,6 +41,13 @@ SqlError FailedRowCheck(const RowCheck& check) {
 }
 
 }  // namespace
+
+RowChanger::Member::Member(TableRulesPtr its_rules, const ColumnMap* its_columns,
+                           Execution& execution)
+    : rules(std::move(its_rules)),
+      columns(its_columns),
+      writer(*rules, execution),
+      logs_changes(LogsChanges(execution, rules->table)) {}
 
 Row RowChanger::Member::FromRoot(Row row, const Row* own) const {
   return columns == nullptr ? std::move(row) : columns->ToDescendant(std::move(row), own);

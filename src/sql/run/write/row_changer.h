@@ -66,8 +66,7 @@ class RowChanger {
 
   /// A table that stores rows of the command.
   struct Member {
-    Member(TableRulesPtr its_rules, const ColumnMap* its_columns, Execution& execution)
-        : rules(std::move(its_rules)), columns(its_columns), writer(*rules, execution) {}
+    Member(TableRulesPtr its_rules, const ColumnMap* its_columns, Execution& execution);
 
     Row FromRoot(Row row, const Row* own = nullptr) const;
     Row ToRoot(Row row) const;
@@ -75,6 +74,7 @@ class RowChanger {
     const TableRulesPtr rules;
     const ColumnMap* const columns;  ///< null: it has the root's
     TableWriter writer;
+    const bool logs_changes;
     // Its row triggers, by IndexOf the event. `before` has INSTEAD OF triggers too.
     std::array<TriggerList, 3> before{};
     std::array<TriggerList, 3> after{};

@@ -4,6 +4,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "sql/run/write/logged_changes.h"
 #include "sql/run/write/logged_inserts.h"
 #include "sql/run/write/routing.h"
 #include "sql/run/write/row_changer.h"
@@ -30,35 +31,66 @@ SqlStatus CheckMayLeave(const TableRules& partition, const TableRules& root) {
   return {};
 }
 
-Task<SqlStatus> InsertAndLog(Execution* x, TableWriter* writer, TablePtr table, Batch* rows) {
-  COT_CO_TRY(co_await writer->Insert(rows));
-  co_return co_await LogInserts(x, std::move(table), *rows);
+// The writer does not log by itself, because it also copies the rows of a table that is rewritten.
+
+using Member = RowChanger::Member;
+
+bool LogsNewRows(const Execution& x, const Member& member) {
+  return member.logs_changes || LogsInserts(x, member.rules->table);
 }
 
-/// The writer does not log by itself, because it also copies the rows of a table that is rewritten.
-Task<SqlStatus> InsertNewRows(Execution* x, TableWriter* writer, const TableRules* rules,
-                              Batch* rows) {
-  return LogsInserts(*x, rules->table) ? InsertAndLog(x, writer, rules->table, rows)
-                                       : writer->Insert(rows);
+Task<SqlStatus> LogNewRows(Execution* x, const Member* member, std::span<const Row> rows) {
+  for (std::size_t i = 0; member->logs_changes && i < rows.size(); ++i)
+    COT_CO_TRY(co_await LogChange(x, member->rules->table.get(), nullptr, &rows[i]));
+  co_return co_await LogInserts(x, member->rules->table, rows);
+}
+
+Task<SqlStatus> InsertAndLog(Execution* x, Member* member, Batch* rows) {
+  COT_CO_TRY(co_await member->writer.Insert(rows));
+  co_return co_await LogNewRows(x, member, *rows);
+}
+
+/// `after` null: it removes the row.
+Task<SqlStatus> ChangeAndLog(Execution* x, Member* member, std::string key, Row before, Row* after,
+                             txn::Departure::Kind why) {
+  Task<SqlStatus> write = after == nullptr ? member->writer.Remove(std::move(key), before, why)
+                                           : member->writer.Update(std::move(key), before, after);
+  COT_CO_TRY(co_await std::move(write));
+  co_return co_await LogChange(x, member->rules->table.get(), &before, after);
+}
+
+Task<SqlStatus> InsertNewRows(Execution* x, Member* member, Batch* rows) {
+  return LogsNewRows(*x, *member) ? InsertAndLog(x, member, rows) : member->writer.Insert(rows);
+}
+
+Task<SqlStatus> UpdateStoredRow(Execution* x, Member* member, std::string key, Row before,
+                                Row* after) {
+  if (!member->logs_changes) return member->writer.Update(std::move(key), std::move(before), after);
+  return ChangeAndLog(x, member, std::move(key), std::move(before), after, txn::Departure::MOVED);
+}
+
+Task<SqlStatus> RemoveStoredRow(Execution* x, Member* member, std::string key, Row row,
+                                txn::Departure::Kind why = txn::Departure::DELETED) {
+  if (!member->logs_changes) return member->writer.Remove(std::move(key), std::move(row), why);
+  return ChangeAndLog(x, member, std::move(key), std::move(row), nullptr, why);
 }
 
 }  // namespace
 
 Task<SqlStatus> RowChanger::Insert(Batch* rows, std::vector<Oid>* tables) {
-  return observed_ ? InsertObserved(rows, tables)
-                   : InsertNewRows(&x_, &root_.writer, &*root_.rules, rows);
+  return observed_ ? InsertObserved(rows, tables) : InsertNewRows(&x_, &root_, rows);
 }
 
 Task<SqlStatus> RowChanger::Update(Found found, Row* after, bool may_move) {
   if (observed_) return UpdateObserved(std::move(found), after, may_move);
   changed_table_ = found.table;
-  return root_.writer.Update(std::move(found.key), std::move(found.row), after);
+  return UpdateStoredRow(&x_, &root_, std::move(found.key), std::move(found.row), after);
 }
 
 Task<SqlStatus> RowChanger::Remove(Found found) {
   if (observed_) return RemoveObserved(std::move(found));
   changed_table_ = found.table;
-  return root_.writer.Remove(std::move(found.key), std::move(found.row));
+  return RemoveStoredRow(&x_, &root_, std::move(found.key), std::move(found.row));
 }
 
 Task<SqlResult<RowChanger::Member*>> RowChanger::Admit(Row* row) {
@@ -138,7 +170,7 @@ Task<SqlStatus> RowChanger::StorePending() {
   }
   bool logs = false;
   for (const auto& [oid, group] : by_table) {
-    logs = logs || LogsInserts(x_, group[0]->member->rules->table);
+    logs = logs || LogsNewRows(x_, *group[0]->member);
     Batch rows;
     rows.reserve(group.size());
     for (Admitted* one : group) rows.push_back(std::move(one->row));
@@ -148,7 +180,7 @@ Task<SqlStatus> RowChanger::StorePending() {
   // The log has the statement's order, not that of the partitions.
   for (std::size_t i = 0; logs && i < admitted.size(); ++i) {
     const std::span<const Row> row(&admitted[i].row, 1);
-    COT_CO_TRY(co_await LogInserts(&x_, admitted[i].member->rules->table, row));
+    COT_CO_TRY(co_await LogNewRows(&x_, admitted[i].member, row));
   }
   for (Admitted& one : admitted) {
     COT_CO_TRY(co_await Inserted(one.member, &one.row, TriggerEvent::kInsert));
@@ -165,7 +197,7 @@ Task<SqlStatus> RowChanger::Store(Member* member, Row* row) {
 Task<SqlStatus> RowChanger::StoreAs(Member* member, Row* row, TriggerEvent captured_as) {
   Batch one;
   one.push_back(std::move(*row));
-  COT_CO_TRY(co_await InsertNewRows(&x_, &member->writer, &*member->rules, &one));
+  COT_CO_TRY(co_await InsertNewRows(&x_, member, &one));
   *row = std::move(one[0]);
   if (observed_) COT_CO_TRY(co_await Inserted(member, row, captured_as));
   co_return SqlStatus();
@@ -220,7 +252,7 @@ Task<SqlStatus> RowChanger::UpdateObserved(Found found, Row* after, bool may_mov
       const Row shown = member->ToRoot(*after);
       COT_CO_TRY(co_await Test(RowCheck::Kind::kUpdatePolicy, &shown, table.oid()));
     }
-    COT_CO_TRY(co_await member->writer.Update(std::move(found.key), before, after));
+    COT_CO_TRY(co_await UpdateStoredRow(&x_, member, std::move(found.key), before, after));
   }
   if (member->queues_rows)
     COT_CO_TRY(co_await Queue(member, TriggerEvent::kUpdate, &before, after));
@@ -238,8 +270,8 @@ Task<SqlStatus> RowChanger::Move(Member* member, Found found, Row before, Row* a
   if (!leaves) co_return SqlStatus();
   // Foreign keys take it for an update, and so wait until the new row is known.
   member->writer.set_notes_lost_keys(false);
-  COT_CO_TRY(
-      co_await member->writer.Remove(std::move(found.key), before, txn::Departure::LEFT_PARTITION));
+  COT_CO_TRY(co_await RemoveStoredRow(&x_, member, std::move(found.key), before,
+                                      txn::Departure::LEFT_PARTITION));
   member->writer.set_notes_lost_keys(!member->queues_rows);
   if (member->queues_rows) {
     COT_CO_TRY(co_await Queue(member, TriggerEvent::kDelete, &before, nullptr,
@@ -266,7 +298,7 @@ Task<SqlStatus> RowChanger::RemoveObserved(Found found) {
   COT_CO_ASSIGN(const Row before, co_await OwnRow(member, &found));
   COT_CO_ASSIGN(const bool proceeds, co_await MayChange(member, &found, &before, nullptr));
   if (!proceeds) co_return SqlStatus();
-  if (!is_view()) COT_CO_TRY(co_await member->writer.Remove(std::move(found.key), before));
+  if (!is_view()) COT_CO_TRY(co_await RemoveStoredRow(&x_, member, std::move(found.key), before));
   if (member->queues_rows)
     COT_CO_TRY(co_await Queue(member, TriggerEvent::kDelete, &before, nullptr));
   if (Captures(TriggerEvent::kDelete))

@@ -16,6 +16,7 @@
 #include "sql/run/row_version.h"
 #include "sql/run/table_writer.h"
 #include "sql/run/write/inverted_writer.h"
+#include "sql/run/write/logged_changes.h"
 #include "sql/run/write/logged_inserts.h"
 #include "sql/state/session_state.h"
 #include "sql/state/work.h"
@@ -65,7 +66,7 @@ bool IsLargeFirstBatch(const Batch& rows) {
 bool TableLoader::MayInsert(const Insert& plan, Execution& x, const Batch& first) {
   if (!IsLargeFirstBatch(first) || ObservesRows(plan) || plan.table_oid_place >= 0 ||
       x.snapshot.has_other_writers() || !CanBeLoaded(*plan.rules, x) ||
-      LogsInserts(x, plan.rules->table)) {
+      LogsInserts(x, plan.rules->table) || LogsChanges(x, plan.rules->table)) {
     return false;
   }
   if (AreUntouched(*plan.rules, x.work, Fills::kTable)) return true;

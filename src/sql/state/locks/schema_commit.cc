@@ -3,6 +3,7 @@
 #include <memory>
 #include <utility>
 
+#include "sql/catalog/publications.h"
 #include "sql/state/catalog_reader.h"
 #include "sql/state/locks/lock_owner.h"
 #include "sql/state/locks/schema_locks.h"
@@ -13,6 +14,20 @@
 namespace coterie::sql {
 
 using runtime::Task;
+
+namespace {
+
+/// A slot sends a table's changes from the change log alone if that has any for their timestamp,
+/// which several transactions may share.
+bool HasMissedChangeLog(const Work& work, const Catalog& latest) {
+  return std::ranges::any_of(work.written(), [&latest](const auto& written) {
+    const auto& [oid, then] = written;
+    const TablePtr table = then->version() == latest.version() ? nullptr : latest.Find(oid);
+    return table != nullptr && IsPublishedInPart(latest, table) && !IsPublishedInPart(*then, table);
+  });
+}
+
+}  // namespace
 
 Oid SchemaLocks::NextOid() {
   // A statement may need more OIDs than are reserved, so none above them may be in the catalog.
@@ -106,6 +121,7 @@ Task<SqlStatus> SchemaLocks::PrepareCommit(Work* work, bool may_lease) {
     if (latest->version() != version || version < base_->version()) co_return TableHasChanged();
   }
   if (defines) co_return co_await WriteNextVersion(work, std::move(latest));
+  if (HasMissedChangeLog(*work, *latest)) co_return TableHasChanged();
   if (latest->version() != base_->version() &&
       HasLostLock(work, *manager_.ChangeBetween(*base_, *latest))) {
     co_return TableHasChanged();
