@@ -219,8 +219,8 @@ def partial_publications_get_each_change(pair):
                  "CREATE TABLE low PARTITION OF p FOR VALUES FROM (0) TO (4)", "CREATE TABLE high PARTITION OF p DEFAULT",
                  "CREATE TABLE kid (id int PRIMARY KEY, a int UNIQUE REFERENCES a ON DELETE CASCADE ON UPDATE CASCADE)",
                  "CREATE TABLE bulk (id int PRIMARY KEY, n int)",
-                 *(f"CREATE PUBLICATION {name} FOR TABLE a WHERE (id <> 5), p, bulk WITH (publish = '{actions}', publish_via_partition_root)"
-                   for name, actions in publications.items()),
+                 *(f"CREATE PUBLICATION {name} FOR TABLE a WHERE (id <> 5), p, bulk "
+                   f"WITH (publish = '{actions}', publish_via_partition_root)" for name, actions in publications.items()),
                  "ALTER PUBLICATION changed ADD TABLE kid", "SELECT pg_create_logical_replication_slot('each', 'pgoutput')")
 
     def compare(what, order=list):
