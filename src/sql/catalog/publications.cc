@@ -80,14 +80,20 @@ bool IsPublished(const Catalog& catalog, const TablePtr& table) {
   });
 }
 
-bool IsPublishedInPart(const Catalog& catalog, const TablePtr& table) {
-  return std::ranges::any_of(PublicationsOf(catalog), [&](Oid publication) {
-    const ObjectPtr object = catalog.FindObject(publication);
+ActionSet LoggedActionsOf(const Catalog& catalog, const TablePtr& table) {
+  ActionSet logged = 0;
+  for (const Oid oid : PublicationsOf(catalog)) {
+    const ObjectPtr object = catalog.FindObject(oid);
     const catalog::Publication& takes = object->publication();
-    const bool takes_all = takes.inserts() && takes.updates() && takes.deletes();
-    return !takes_all && PublishedAs(catalog, *object, table);
-  });
+    if (takes.inserts() && takes.updates() && takes.deletes()) continue;
+    if (!PublishedAs(catalog, *object, table)) continue;
+    logged |= (takes.inserts() ? kInsertActions : 0) | (takes.updates() ? kUpdateActions : 0) |
+              (takes.deletes() ? kDeleteActions : 0);
+  }
+  return logged;
 }
+
+bool HasPublications(const Catalog& catalog) { return !PublicationsOf(catalog).empty(); }
 
 std::vector<Published> TablesOfPublication(const Catalog& catalog,
                                            const catalog::Object& publication) {

@@ -27,8 +27,13 @@ bool IsPublishable(const Table& table);
 
 /// Whether any publication publishes its rows.
 bool IsPublished(const Catalog& catalog, const TablePtr& table);
-/// Whether a publication that leaves out inserts, updates or deletes does (change_log.h).
-bool IsPublishedInPart(const Catalog& catalog, const TablePtr& table);
+/// A set of the three kinds of row changes.
+using ActionSet = unsigned;
+inline constexpr ActionSet kInsertActions = 1, kUpdateActions = 2, kDeleteActions = 4;
+/// Those that go to the change log (change_log.h), because a publication of the table has them but
+/// not all three.
+ActionSet LoggedActionsOf(const Catalog& catalog, const TablePtr& table);
+bool HasPublications(const Catalog& catalog);
 /// A rewrite of a published table keeps it, and any other new storage changes it.
 inline std::uint32_t OriginalStorageOf(const catalog::Relation& table) {
   return table.first_storage() != 0 ? table.first_storage() : table.storage();

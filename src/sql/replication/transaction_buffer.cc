@@ -3,7 +3,6 @@
 #include <algorithm>
 #include <bit>
 
-#include "sql/catalog/change_log.h"
 #include "sql/catalog/layout.h"
 #include "sql/catalog/publications.h"
 #include "sql/state/session_state.h"
@@ -77,15 +76,17 @@ void TransactionBuffer::NoteIndexChange(const Table& table, std::uint32_t storag
   if (before && after && before->row_key != after->row_key) passes_values_.insert(table.oid());
 }
 
-SqlStatus TransactionBuffer::AddLogRecord(Oid table, std::string record,
+SqlStatus TransactionBuffer::AddLogRecord(LoggedTable table, std::string record,
                                           TableSelection& selection) {
-  const TablePtr found = after_->Find(table);
-  if (found == nullptr || replaced_.contains(table) || rewritten_.contains(table)) return {};
+  const TablePtr found = after_->Find(table.oid);
+  if (found == nullptr) return {};
   COT_ASSIGN(const SelectedTable* const selected, selection.Find(found));
   if (selected == nullptr || selected->has_all_actions()) return {};
-  logged_.insert(table);
+  logged_.insert(table.oid);
+  // A truncation is sent first, so the changes before it are left out.
+  if (selected->truncates && table.original_storage != OriginalStorageOf(found->stored)) return {};
   Row row(3);
-  row[kTable].SetInteger(table);
+  row[kTable].SetInteger(table.oid);
   row[kAfter] = Datum(std::move(record));
   file_.Add(row, &log_);
   return {};
@@ -100,7 +101,7 @@ SqlStatus TransactionBuffer::Add(feed::Change& change, TableSelection& selection
     file_.Add({Datum::Text(change.after())}, &messages_[message.transactional() ? 1 : 0]);
   }
   if (!HasKindOf(change.key(), rows) || (!change.has_before() && !change.has_after())) return {};
-  if (const std::optional<Oid> table = TableOfChangeLogKey(change.key())) {
+  if (const std::optional<LoggedTable> table = TableOfChangeLogKey(change.key())) {
     if (!change.has_after()) return {};
     return AddLogRecord(*table, std::move(*change.mutable_after()), selection);
   }

@@ -9,6 +9,7 @@
 #include <vector>
 
 #include "coterie/feed.pb.h"
+#include "sql/catalog/change_log.h"
 #include "sql/replication/selection.h"
 #include "sql/run/spill/spill_file.h"
 
@@ -61,7 +62,7 @@ class TransactionBuffer {
     return runs_[static_cast<std::size_t>(action)];
   }
   void AddRow(RowAction action, const Row& row);
-  SqlStatus AddLogRecord(Oid table, std::string record, TableSelection& selection);
+  SqlStatus AddLogRecord(LoggedTable table, std::string record, TableSelection& selection);
   void NoteIndexChange(const Table& table, std::uint32_t storage, const feed::Change& change);
 
   const std::uint64_t at_;

@@ -47,15 +47,17 @@ class TransactionSender {
   Task<SqlResult<Sent>> Run() {
     COT_CO_TRY(co_await SendMessages(/*transactional=*/false));
     if (!transaction_.replaced().empty()) COT_CO_TRY(co_await SendRemovals());
-    COT_CO_TRY(co_await SendLog());
     for (const RowAction action : {RowAction::kDelete, RowAction::kUpdate, RowAction::kInsert}) {
       while (!stopped_ && transaction_.has_rows(action)) COT_CO_TRY(co_await SendBatch(action));
     }
     for (const auto& [oid, table] : transaction_.replaced()) {
       COT_CO_ASSIGN(const SelectedTable* const selected, selection_.Find(table.is));
-      if (selected != nullptr && selected->of(RowAction::kInsert).published)
+      if (selected == nullptr || transaction_.IsLogged(oid)) continue;
+      if (selected->of(RowAction::kInsert).published)
         COT_CO_TRY(co_await SendAllRows(selected, table.is.get(), RowAction::kInsert));
     }
+    // An event in an outbox table should follow the rows that it is about.
+    COT_CO_TRY(co_await SendLog());
     COT_CO_TRY(co_await SendMessages(/*transactional=*/true));
     if (stopped_) co_return Sent::kStopped;
     if (begun_) {

@@ -6,7 +6,6 @@
 
 #include "sql/catalog/building.h"
 #include "sql/catalog/inheritance.h"
-#include "sql/catalog/insert_log.h"
 #include "sql/catalog/layout.h"
 #include "sql/catalog/publications.h"
 #include "sql/effects/committing.h"
@@ -17,6 +16,7 @@
 #include "sql/serve/sql_session.h"
 #include "sql/state/activity/transaction_ids.h"
 #include "sql/state/advisory_locks.h"
+#include "sql/state/log_trimming.h"
 #include "sql/state/statistics/statistics_cache.h"
 #include "sql/state/vector_indexes.h"
 #include "sql/types/names.h"
@@ -83,12 +83,22 @@ std::string RulesIn(const Catalog& catalog, Oid oid) {
   return out;
 }
 
+// The records of the change log are read with the types that the table has at the commit.
+bool HasRetypedLoggedRows(const Catalog& catalog, const Work& work, const TablePtr& table) {
+  if (table == nullptr || LoggedActionsOf(catalog, table) == 0) return false;
+  const auto first = work.written().find(table->oid());
+  const TablePtr was = first == work.written().end() ? nullptr : first->second->Find(table->oid());
+  return was != nullptr && std::ranges::mismatch(was->types, table->types).in1 != was->types.end();
+}
+
 // A rewrite is not replicated, and its rows cannot be told from the transaction's other changes.
 SqlStatus CheckRewritesOfPublishedTables(const SessionState& session, const Work& work) {
   for (const Oid oid : session.statistics.modified) {
     const TablePtr table = session.catalog->Find(oid);
     const std::uint32_t first = table == nullptr ? 0 : table->stored.first_storage();
-    if (first == 0 || work.HasBegun(first) || !work.HasBegun(table->stored.storage())) continue;
+    const bool rewritten =
+        first != 0 && !work.HasBegun(first) && work.HasBegun(table->stored.storage());
+    if (!rewritten && !HasRetypedLoggedRows(*session.catalog, work, table)) continue;
     return std::unexpected(
         SqlError{.state = "0A000",
                  .message = fmt::format("cannot both rewrite published table \"{}\" and change its "
@@ -97,15 +107,6 @@ SqlStatus CheckRewritesOfPublishedTables(const SessionState& session, const Work
                  .hint = "Run ALTER TABLE in a transaction of its own."});
   }
   return {};
-}
-
-/// Slots read the records from the history, so they can go once they are committed.
-void TrimChangeLogs(SessionState& session, const Work& work) {
-  for (const auto& [oid, then] : work.written()) {
-    const TablePtr table = then->Find(oid);
-    if (table != nullptr && IsPublishedInPart(*then, table))
-      session.database.Sweep({InsertLogStorage(table->stored.storage())});
-  }
 }
 
 }  // namespace
@@ -241,7 +242,7 @@ Task<SqlStatus> SqlSession::Commit() {
     if (done) done = state_.database.locks().Check(state_);
     if (done && id != 0) done = ids.MarkCommit(id, work.get());
     if (done) done = co_await work->Commit();
-    if (done) TrimChangeLogs(state_, *work);
+    if (done) TrimChangeLogs(state_.database, *work, *state_.catalog);
     if (done) vector_storages = std::move(work->vector_storages);
     if (!done && id != 0 && !done.error().Is("40003")) ids.Unmark(id);
     if (done && work->has_written()) state_.wrote_at = std::max(state_.wrote_at, work->at());

@@ -14,6 +14,7 @@
 #include "sql/serve/portal.h"
 #include "sql/serve/sql_session.h"
 #include "sql/state/advisory_locks.h"
+#include "sql/state/log_trimming.h"
 #include "sql/state/rights.h"
 
 namespace coterie::sql {
@@ -84,6 +85,7 @@ Task<SqlStatus> SqlSession::PrepareWork(std::string gid) {
   }
   std::string note = EncodePrepared(gid, state_.start.user, TimestampNow(database.world()));
   SqlStatus done = co_await work->Prepare(PreparedKey(gid), std::move(note));
+  if (done) TrimChangeLogs(database, *work, *state_.catalog);
   if (!done && done.error().state == "42710")
     done.error().message = fmt::format("transaction identifier \"{}\" is already in use", gid);
   co_return done;

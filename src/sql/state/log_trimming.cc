@@ -6,6 +6,7 @@
 #include "base/coding.h"
 #include "sql/catalog/change_log.h"
 #include "sql/catalog/large_row.h"
+#include "sql/state/work.h"
 
 namespace coterie::sql {
 
@@ -15,7 +16,15 @@ using runtime::Task;
 namespace {
 
 constexpr Duration kLogTrimTimeout = 10s;
-constexpr Duration kChangeLogPause = 1s;
+constexpr Duration kChangeLogPause = 5s;
+/// A scan moves the commit of each open transaction whose records it covers, which can fail a
+/// serializable one. It therefore leaves out recent records.
+constexpr std::uint64_t kChangeLogAgeUs = 30'000'000;
+
+/// As a record's key has it.
+std::uint64_t MicrosecondOf(runtime::World& world) {
+  return static_cast<std::uint64_t>(world.WallNow().latest_ns) / 1000;
+}
 
 Task<Status> RemoveLogKeys(node::RangeTransaction* transaction,
                            const std::vector<std::string>* keys) {
@@ -53,15 +62,21 @@ Task<Result<std::string>> TrimLogPage(runtime::World* world, node::Ranges* range
   co_return std::move(page.next);
 }
 
+void TrimChangeLogs(Database& database, const Work& work, const Catalog& catalog) {
+  for (const auto& [oid, then] : work.written()) {
+    for (const Catalog* const version : {then.get(), &catalog}) {
+      const TablePtr table = HasPublications(*version) ? version->Find(oid) : nullptr;
+      if (table != nullptr && LoggedActionsOf(*version, table) != 0)
+        database.Sweep({InsertLogStorage(table->stored.storage())});
+    }
+  }
+}
+
 ChangeLogTrimmer::ChangeLogTrimmer(Database& database)
     : database_(database), woken_(database.world().executor()) {}
 
 void ChangeLogTrimmer::Wake(std::uint32_t storage) {
-  // A key begins with the microsecond of its change. To read beyond now would delay later writers.
-  txn::ScanPart& part = due_[storage];
-  part.begin = part.end = ChangeLogPrefix(storage);
-  PutBigEndian64(part.end,
-                 (static_cast<std::uint64_t>(database_.world().WallNow().latest_ns) / 1000) + 1);
+  due_[storage] = MicrosecondOf(database_.world());
   woken_.NotifyAll();
   if (!scope_.empty()) return;
   runtime::JobSpec spec{.kind = runtime::JobKind::kPurge,
@@ -69,11 +84,21 @@ void ChangeLogTrimmer::Wake(std::uint32_t storage) {
   scope_.Spawn(runtime::RunJob(&database_.world(), std::move(spec), [this] { return Step(); }));
 }
 
+void ChangeLogTrimmer::BeginRound() {
+  const std::uint64_t end = MicrosecondOf(database_.world()) - kChangeLogAgeUs;
+  for (const auto& [storage, woken] : due_) {
+    txn::ScanPart& part = round_[storage];
+    part.begin = part.end = ChangeLogPrefix(storage);
+    PutBigEndian64(part.end, end);
+  }
+  std::erase_if(due_, [end](const auto& one) { return one.second < end; });
+}
+
 Task<Result<JobStep>> ChangeLogTrimmer::Step() {
   if (database_.host.dropped() || (due_.empty() && round_.empty()))
     co_return JobStep::IdleUntil(woken_, kChangeLogPause);
   if (database_.host.being_restored()) co_return JobStep::IdleFor(kChangeLogPause);
-  if (round_.empty()) round_.swap(due_);
+  if (round_.empty()) BeginRound();
   auto& [storage, part] = *round_.begin();
   Result<std::string> next =
       co_await TrimLogPage(&database_.world(), &database_.ranges(), database_.keyspace(), part);

@@ -25,22 +25,26 @@ runtime::Task<Status> TrimLogKeys(runtime::World* world, node::Ranges* ranges, s
 runtime::Task<Result<std::string>> TrimLogPage(runtime::World* world, node::Ranges* ranges,
                                                std::string database, txn::ScanPart part);
 
+/// Has the change log emptied of what `work` has just committed or prepared. Slots read the records
+/// from the history. `catalog`: the one that it leaves.
+void TrimChangeLogs(Database& database, const Work& work, const Catalog& catalog);
+
 /// The job that empties the change log (catalog/change_log.h). What a node leaves undone is removed
 /// with the next change that any node logs.
 class ChangeLogTrimmer {
  public:
   explicit ChangeLogTrimmer(Database& database);
 
-  /// A transaction has committed records in the log's storage.
+  /// A transaction has written records in the log's storage.
   void Wake(std::uint32_t storage);
 
  private:
+  void BeginRound();
   runtime::Task<Result<runtime::JobStep>> Step();
 
   Database& database_;
-  // By storage. A round ends before the next begins again at the start of each log.
-  std::map<std::uint32_t, txn::ScanPart> round_;
-  std::map<std::uint32_t, txn::ScanPart> due_;
+  std::map<std::uint32_t, std::uint64_t> due_;    // by storage: the microsecond of the last Wake
+  std::map<std::uint32_t, txn::ScanPart> round_;  // by storage: what is left of this round
   runtime::Notification woken_;
   runtime::Scope scope_;
 };

@@ -242,17 +242,38 @@ def partial_publications_get_each_change(pair):
     pair.prepare("INSERT INTO bulk SELECT g, g FROM generate_series(1, 30000) g", "UPDATE bulk SET id = -id WHERE id <= 3000",
                  "DELETE FROM bulk WHERE n % 3 = 0", "BEGIN; INSERT INTO bulk VALUES (0, 0); DELETE FROM bulk; COMMIT")
     compare("large statements", sorted)
+    pair.prepare("INSERT INTO bulk VALUES (1, 1); UPDATE bulk SET id = 2; TRUNCATE bulk; INSERT INTO bulk VALUES (3, 3); DELETE FROM bulk",
+                 "DROP TABLE high; CREATE TABLE high PARTITION OF p DEFAULT; INSERT INTO p VALUES (11, 1); DELETE FROM p WHERE id = 11")
+    compare("new and truncated tables")
     wait_for("the change log is emptied", lambda: first_row_key(pair.demo)[2:6] != "\0\0\0\0")
 
-    # Its first change is not in the log, so a slot could not send the transaction whole.
-    early = connect(url(pair.demo))
-    rows(early, "BEGIN; INSERT INTO kid VALUES (100, NULL)")
-    rows(pair.ours, "CREATE TABLE late (id int PRIMARY KEY)")
-    rows(early, "INSERT INTO late VALUES (1)")
-    rows(pair.ours, "ALTER PUBLICATION added ADD TABLE late")
-    claim(state_of(early, "COMMIT") == "40001", "a writer that has missed the publication cannot commit")
-    rows(pair.ours, "DROP TABLE late")
     pair.prepare("SELECT pg_drop_replication_slot('each')", f"DROP PUBLICATION {', '.join(publications)}", "DROP TABLE kid, a, p, bulk")
+
+
+def the_change_log_is_complete_or_the_commit_fails(pair):
+    await_version(pair.ours)
+    session, other = connect(url(pair.demo)), connect(url(pair.demo))
+    rows(other, "CREATE TABLE a (id int PRIMARY KEY); CREATE TABLE r AS SELECT 1 AS n; CREATE PUBLICATION pub FOR TABLE a")
+    narrow, widen = (f"ALTER PUBLICATION pub SET (publish = '{actions}')" for actions in ("insert", "insert, update, delete"))
+    for ending in ("COMMIT", "CREATE TABLE z (); COMMIT"):
+        rows(session, "BEGIN; INSERT INTO a VALUES (1)")
+        rows(other, narrow)
+        claim(state_of(session, ending) == "40001", f"a writer that has missed the change fails at {ending}")
+        rows(other, widen)
+    claim(state_of(session, f"INSERT INTO a VALUES (1); {narrow}") == "0A000", "so does one that makes the change itself")
+    rows(session, "BEGIN; INSERT INTO a VALUES (1); PREPARE TRANSACTION 'held'")
+    claim(state_of(other, narrow) is not None, "a prepared writer prevents the change")
+    rows(session, "COMMIT PREPARED 'held'")
+    rows(other, f"{narrow}; INSERT INTO a VALUES (2)")
+    rows(other, "CREATE TABLE b (id int); INSERT INTO b VALUES (1); ALTER PUBLICATION pub ADD TABLE b")
+    state = state_of(other, "TRUNCATE b; INSERT INTO b VALUES (1); ALTER TABLE b ALTER id TYPE text")
+    claim(state == "0A000", "logged rows keep their types", state)
+
+    rows(session, "BEGIN ISOLATION LEVEL SERIALIZABLE; TABLE r; INSERT INTO a VALUES (3)")
+    rows(other, "UPDATE r SET n = 2; INSERT INTO b VALUES (2)")
+    rows(other, "SELECT pg_sleep(6)")
+    claim(state_of(session, "COMMIT") is None, "emptying the log does not fail a serializable writer")
+    rows(other, "DROP PUBLICATION pub; DROP TABLE a, b, r")
 
 
 def slots_have_one_reader_and_an_exact_snapshot(pair):
@@ -292,4 +313,5 @@ if __name__ == "__main__":
     os.environ["PEER_OPTIONS"] = PEER_OPTIONS
     run_beside_postgres()
     main(publications_are_defined_alike, changes_are_decoded_alike, a_subscriber_stays_equal, only_published_changes_arrive,
-         partial_publications_get_each_change, slots_have_one_reader_and_an_exact_snapshot, cluster=Pair())
+         partial_publications_get_each_change, the_change_log_is_complete_or_the_commit_fails,
+         slots_have_one_reader_and_an_exact_snapshot, cluster=Pair())

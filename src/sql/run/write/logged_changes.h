@@ -1,16 +1,26 @@
 #pragma once
 
-#include "sql/catalog/catalog.h"
+#include "sql/catalog/publications.h"
 #include "sql/run/execution.h"
 
 namespace coterie::sql {
 
-/// Whether the transaction writes the table's changes to the change log (catalog/change_log.h).
-/// The answer stays the same from its first write to the table on.
-bool LogsChanges(const Execution& x, const TablePtr& table);
+/// Writes a statement's changes of one table to the change log (catalog/change_log.h).
+class ChangeLogger {
+ public:
+  /// Both outlive it.
+  ChangeLogger(Execution& execution, const TablePtr& table);
 
-/// Adds a change that was just made. `before` null: an insert. `after` null: a delete.
-runtime::Task<SqlStatus> LogChange(Execution* x, const Table* table, const Row* before,
-                                   const Row* after);
+  /// False: no publication needs the table's changes one by one.
+  bool is_needed() const { return actions_ != 0; }
+  /// Adds a change that was just made. `before` null: an insert. `after` null: a delete.
+  runtime::Task<SqlStatus> Add(const Row* before, const Row* after);
+
+ private:
+  Execution& x_;
+  const Table& table_;
+  ActionSet actions_;
+  bool has_record_ = false;
+};
 
 }  // namespace coterie::sql

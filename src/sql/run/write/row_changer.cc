@@ -11,7 +11,6 @@
 #include "sql/mutants.h"
 #include "sql/run/reached_tables.h"
 #include "sql/run/spill/row_store.h"
-#include "sql/run/write/logged_changes.h"
 #include "sql/state/session_state.h"
 #include "sql/state/work.h"
 
@@ -47,7 +46,7 @@ RowChanger::Member::Member(TableRulesPtr its_rules, const ColumnMap* its_columns
     : rules(std::move(its_rules)),
       columns(its_columns),
       writer(*rules, execution),
-      logs_changes(LogsChanges(execution, rules->table)) {}
+      log(execution, rules->table) {}
 
 Row RowChanger::Member::FromRoot(Row row, const Row* own) const {
   return columns == nullptr ? std::move(row) : columns->ToDescendant(std::move(row), own);

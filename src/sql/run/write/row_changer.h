@@ -9,6 +9,7 @@
 
 #include "sql/run/table_writer.h"
 #include "sql/run/write/after_events.h"
+#include "sql/run/write/logged_changes.h"
 
 namespace coterie::sql {
 
@@ -74,7 +75,7 @@ class RowChanger {
     const TableRulesPtr rules;
     const ColumnMap* const columns;  ///< null: it has the root's
     TableWriter writer;
-    const bool logs_changes;
+    ChangeLogger log;
     // Its row triggers, by IndexOf the event. `before` has INSTEAD OF triggers too.
     std::array<TriggerList, 3> before{};
     std::array<TriggerList, 3> after{};

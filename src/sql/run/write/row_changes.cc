@@ -4,7 +4,6 @@
 #include <algorithm>
 #include <utility>
 
-#include "sql/run/write/logged_changes.h"
 #include "sql/run/write/logged_inserts.h"
 #include "sql/run/write/routing.h"
 #include "sql/run/write/row_changer.h"
@@ -36,12 +35,12 @@ SqlStatus CheckMayLeave(const TableRules& partition, const TableRules& root) {
 using Member = RowChanger::Member;
 
 bool LogsNewRows(const Execution& x, const Member& member) {
-  return member.logs_changes || LogsInserts(x, member.rules->table);
+  return member.log.is_needed() || LogsInserts(x, member.rules->table);
 }
 
-Task<SqlStatus> LogNewRows(Execution* x, const Member* member, std::span<const Row> rows) {
-  for (std::size_t i = 0; member->logs_changes && i < rows.size(); ++i)
-    COT_CO_TRY(co_await LogChange(x, member->rules->table.get(), nullptr, &rows[i]));
+Task<SqlStatus> LogNewRows(Execution* x, Member* member, std::span<const Row> rows) {
+  for (std::size_t i = 0; member->log.is_needed() && i < rows.size(); ++i)
+    COT_CO_TRY(co_await member->log.Add(nullptr, &rows[i]));
   co_return co_await LogInserts(x, member->rules->table, rows);
 }
 
@@ -51,28 +50,28 @@ Task<SqlStatus> InsertAndLog(Execution* x, Member* member, Batch* rows) {
 }
 
 /// `after` null: it removes the row.
-Task<SqlStatus> ChangeAndLog(Execution* x, Member* member, std::string key, Row before, Row* after,
+Task<SqlStatus> ChangeAndLog(Member* member, std::string key, Row before, Row* after,
                              txn::Departure::Kind why) {
   Task<SqlStatus> write = after == nullptr ? member->writer.Remove(std::move(key), before, why)
                                            : member->writer.Update(std::move(key), before, after);
   COT_CO_TRY(co_await std::move(write));
-  co_return co_await LogChange(x, member->rules->table.get(), &before, after);
+  co_return co_await member->log.Add(&before, after);
 }
 
 Task<SqlStatus> InsertNewRows(Execution* x, Member* member, Batch* rows) {
   return LogsNewRows(*x, *member) ? InsertAndLog(x, member, rows) : member->writer.Insert(rows);
 }
 
-Task<SqlStatus> UpdateStoredRow(Execution* x, Member* member, std::string key, Row before,
-                                Row* after) {
-  if (!member->logs_changes) return member->writer.Update(std::move(key), std::move(before), after);
-  return ChangeAndLog(x, member, std::move(key), std::move(before), after, txn::Departure::MOVED);
+Task<SqlStatus> UpdateStoredRow(Member* member, std::string key, Row before, Row* after) {
+  if (!member->log.is_needed())
+    return member->writer.Update(std::move(key), std::move(before), after);
+  return ChangeAndLog(member, std::move(key), std::move(before), after, txn::Departure::MOVED);
 }
 
-Task<SqlStatus> RemoveStoredRow(Execution* x, Member* member, std::string key, Row row,
+Task<SqlStatus> RemoveStoredRow(Member* member, std::string key, Row row,
                                 txn::Departure::Kind why = txn::Departure::DELETED) {
-  if (!member->logs_changes) return member->writer.Remove(std::move(key), std::move(row), why);
-  return ChangeAndLog(x, member, std::move(key), std::move(row), nullptr, why);
+  if (!member->log.is_needed()) return member->writer.Remove(std::move(key), std::move(row), why);
+  return ChangeAndLog(member, std::move(key), std::move(row), nullptr, why);
 }
 
 }  // namespace
@@ -84,13 +83,13 @@ Task<SqlStatus> RowChanger::Insert(Batch* rows, std::vector<Oid>* tables) {
 Task<SqlStatus> RowChanger::Update(Found found, Row* after, bool may_move) {
   if (observed_) return UpdateObserved(std::move(found), after, may_move);
   changed_table_ = found.table;
-  return UpdateStoredRow(&x_, &root_, std::move(found.key), std::move(found.row), after);
+  return UpdateStoredRow(&root_, std::move(found.key), std::move(found.row), after);
 }
 
 Task<SqlStatus> RowChanger::Remove(Found found) {
   if (observed_) return RemoveObserved(std::move(found));
   changed_table_ = found.table;
-  return RemoveStoredRow(&x_, &root_, std::move(found.key), std::move(found.row));
+  return RemoveStoredRow(&root_, std::move(found.key), std::move(found.row));
 }
 
 Task<SqlResult<RowChanger::Member*>> RowChanger::Admit(Row* row) {
@@ -252,7 +251,7 @@ Task<SqlStatus> RowChanger::UpdateObserved(Found found, Row* after, bool may_mov
       const Row shown = member->ToRoot(*after);
       COT_CO_TRY(co_await Test(RowCheck::Kind::kUpdatePolicy, &shown, table.oid()));
     }
-    COT_CO_TRY(co_await UpdateStoredRow(&x_, member, std::move(found.key), before, after));
+    COT_CO_TRY(co_await UpdateStoredRow(member, std::move(found.key), before, after));
   }
   if (member->queues_rows)
     COT_CO_TRY(co_await Queue(member, TriggerEvent::kUpdate, &before, after));
@@ -270,7 +269,7 @@ Task<SqlStatus> RowChanger::Move(Member* member, Found found, Row before, Row* a
   if (!leaves) co_return SqlStatus();
   // Foreign keys take it for an update, and so wait until the new row is known.
   member->writer.set_notes_lost_keys(false);
-  COT_CO_TRY(co_await RemoveStoredRow(&x_, member, std::move(found.key), before,
+  COT_CO_TRY(co_await RemoveStoredRow(member, std::move(found.key), before,
                                       txn::Departure::LEFT_PARTITION));
   member->writer.set_notes_lost_keys(!member->queues_rows);
   if (member->queues_rows) {
@@ -298,7 +297,7 @@ Task<SqlStatus> RowChanger::RemoveObserved(Found found) {
   COT_CO_ASSIGN(const Row before, co_await OwnRow(member, &found));
   COT_CO_ASSIGN(const bool proceeds, co_await MayChange(member, &found, &before, nullptr));
   if (!proceeds) co_return SqlStatus();
-  if (!is_view()) COT_CO_TRY(co_await RemoveStoredRow(&x_, member, std::move(found.key), before));
+  if (!is_view()) COT_CO_TRY(co_await RemoveStoredRow(member, std::move(found.key), before));
   if (member->queues_rows)
     COT_CO_TRY(co_await Queue(member, TriggerEvent::kDelete, &before, nullptr));
   if (Captures(TriggerEvent::kDelete))

@@ -1,4 +1,6 @@
 // What lets schema changes run side by side: their OIDs, and their commit on top of each other.
+#include <fmt/format.h>
+
 #include <algorithm>
 #include <memory>
 #include <utility>
@@ -17,14 +19,29 @@ using runtime::Task;
 
 namespace {
 
-/// A slot sends a table's changes from the change log alone if that has any for their timestamp,
-/// which several transactions may share.
-bool HasMissedChangeLog(const Work& work, const Catalog& latest) {
-  return std::ranges::any_of(work.written(), [&latest](const auto& written) {
-    const auto& [oid, then] = written;
-    const TablePtr table = then->version() == latest.version() ? nullptr : latest.Find(oid);
-    return table != nullptr && IsPublishedInPart(latest, table) && !IsPublishedInPart(*then, table);
-  });
+ActionSet NewlyLoggedActions(const Catalog& then, const Catalog& now, Oid oid) {
+  const auto actions = [oid](const Catalog& catalog) {
+    const TablePtr table = catalog.Find(oid);
+    return table == nullptr ? 0 : LoggedActionsOf(catalog, table);
+  };
+  return actions(now) & ~actions(then);
+}
+
+/// The change log must have all of a transaction's changes that are published. `latest`: the
+/// committed catalog. `left`: that with the transaction's own definitions.
+SqlStatus CheckChangeLog(const Work& work, const Catalog& latest, const Catalog& left) {
+  for (const auto& [oid, then] : work.written()) {
+    if (then.get() == &left || NewlyLoggedActions(*then, left, oid) == 0) continue;
+    const bool missed = NewlyLoggedActions(*then, latest, oid) != 0;
+    if (missed && latest.version() > then->version()) return TableHasChanged();
+    // As in PostgreSQL, changes from before the transaction has published a table are not sent.
+    const TablePtr then_table = then->Find(oid);
+    if (!missed && (then_table == nullptr || !IsPublished(*then, then_table))) continue;
+    return Refuse("0A000", fmt::format("cannot change the rows of table \"{}\" and then the "
+                                       "actions that are published for it in one transaction",
+                                       left.Find(oid)->name()));
+  }
+  return {};
 }
 
 }  // namespace
@@ -69,12 +86,20 @@ void SchemaLocks::NoteDiscarded(std::uint32_t storage, clock::HybridTime since) 
 
 // PREPARE TRANSACTION gives up its table locks. It locks the catalog's version, so none is missed.
 Task<SqlStatus> SchemaLocks::CheckPreparedWriters() {
-  if (std::ranges::none_of(held(), &LockRequest::excludes_writers)) co_return SqlStatus();
+  if (std::ranges::none_of(held(), &LockRequest::excludes_writers) &&
+      !HasPublications(*session_.catalog)) {
+    co_return SqlStatus();
+  }
   Work reader(session_.database, txn::Isolation::kReadCommitted);
   COT_CO_ASSIGN(const auto prepared, co_await ListPrepared(&reader, nullptr));
   for (const LockRequest& lock : held()) {
     const TablePtr table = lock.excludes_writers() ? base_->Find(lock.oid()) : nullptr;
     if (table != nullptr) COT_CO_TRY(CheckNotPrepared(*table, prepared));
+  }
+  if (prepared.empty()) co_return SqlStatus();
+  for (const auto& [oid, table] : base_->tables()) {
+    if (NewlyLoggedActions(*base_, *session_.catalog, oid) != 0)
+      COT_CO_TRY(CheckNotPrepared(*table, prepared));
   }
   co_return SqlStatus();
 }
@@ -83,6 +108,7 @@ Task<SqlStatus> SchemaLocks::WriteNextVersion(Work* work, CatalogPtr latest) {
   const Oid next_oid = std::max(latest->next_oid(), now_.oids_end);
   Adopt(work, std::move(latest));
   COT_CO_TRY(Check());
+  COT_CO_TRY(CheckChangeLog(*work, *base_, *session_.catalog));
   COT_CO_TRY(co_await CheckPreparedWriters());
   const auto next = std::make_shared<Catalog>(*session_.catalog);
   next->SetNextOid(next_oid);
@@ -121,7 +147,7 @@ Task<SqlStatus> SchemaLocks::PrepareCommit(Work* work, bool may_lease) {
     if (latest->version() != version || version < base_->version()) co_return TableHasChanged();
   }
   if (defines) co_return co_await WriteNextVersion(work, std::move(latest));
-  if (HasMissedChangeLog(*work, *latest)) co_return TableHasChanged();
+  COT_CO_TRY(CheckChangeLog(*work, *latest, *latest));
   if (latest->version() != base_->version() &&
       HasLostLock(work, *manager_.ChangeBetween(*base_, *latest))) {
     co_return TableHasChanged();
