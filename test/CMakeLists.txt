@@ -12,7 +12,7 @@ set(COTERIE_SCRIPT_AREAS
     "events=e2e_events"
     "http=e2e_(feed|gateway|outbox|ranges|sagas|txn|views)"
     "kafka=e2e_(kafka|streams)|franz_go_tests|kafka_kills"
-    "operations=e2e_(help|malformed|mended|operate|process|refusals|shards|status)"
+    "operations=e2e_(help|malformed|mended|operate|process|refusals|shards|status|upgrade)"
     "postgres=e2e_(isolation|postgres_software|prepared|sql)|tpcc"
     "queues=e2e_(queue|sqs)"
     "redis=e2e_(redis.*|scripts)"
@@ -88,8 +88,8 @@ coterie_script_test(claims claims_test.py LABELS tidy)
 coterie_script_test(skips support/skips_test.py LABELS tidy)
 
 file(GLOB_RECURSE scripts RELATIVE ${CMAKE_CURRENT_SOURCE_DIR} CONFIGURE_DEPENDS e2e_*.py)
-list(FILTER scripts EXCLUDE REGEX "e2e_(rollback|upgrade)\\.py")  # they need an older binary: `make upgrade`
 # These are declared one by one below.
+list(FILTER scripts EXCLUDE REGEX "e2e_(rollback|upgrade)\\.py")
 list(FILTER scripts EXCLUDE REGEX "e2e_(mesh_peer|cql_jaeger|cql_peer|encryption|leaderless_splits|regions|sql_leases|sql_runs)\\.py")
 foreach(script ${scripts} failover.py package.py tpcc.py)
   cmake_path(GET script STEM name)
@@ -118,9 +118,19 @@ coterie_test_needs(redis8_peers node_redis_peer_test)
 coterie_cluster_test(kafka_transactions_long e2e_kafka.py ENVIRONMENT TRANSACTIONAL_PRODUCERS=32 PACKAGES kafka_clients)
 coterie_cluster_test(damaged_reads_long operations/e2e_damaged_reads.py ENVIRONMENT FLIPS=1000)
 coterie_cluster_test(damage_under_load_long operations/damage_under_load_long.py)
-foreach(release b47999b3 b8ffa85e)
+set(releases b47999b3 b8ffa85e)
+foreach(release ${releases})
   coterie_cluster_test(release_${release}_long compatibility/release_tests.py ENVIRONMENT RELEASE=${release} TIMEOUT 43200)
 endforeach()
+# The latest release is built in the directory that `make upgrade` uses.
+list(GET releases -1 release)
+set(older build/upgrade-${release})
+add_test(NAME build_previous_release COMMAND sh -c "exec tools/build-older.sh ${release} ${older} \${TEST_BUILD_JOBS:-2}"
+         WORKING_DIRECTORY ${CMAKE_SOURCE_DIR})
+set_tests_properties(build_previous_release PROPERTIES FIXTURES_SETUP previous_release RESOURCE_LOCK ninja LABELS "build;long" TIMEOUT 14400)
+set(older_binary ${CMAKE_SOURCE_DIR}/${older}/build/release/coterie)
+coterie_cluster_test(upgrade_long e2e_upgrade.py ARGS --old ${older_binary} PACKAGES previous_release)
+coterie_cluster_test(rollback_long compatibility/e2e_rollback.py ARGS --old ${older_binary} PACKAGES previous_release)
 coterie_cluster_test(hand_over_long operations/hand_over_long.py)
 coterie_cluster_test(sagas_long e2e_sagas.py ENVIRONMENT ORDERS=1000)
 coterie_cluster_test(tls_rotation_long e2e_tls.py ENVIRONMENT ROTATION_SECONDS=180)
