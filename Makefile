@@ -66,13 +66,13 @@ test-only: test-configure ## the short tests whose names match T=, or those of A
 	@$(RUN_TESTS) only $(SELECTION)
 
 test-peers: test-configure ## the tests that start programs from conda-forge; needs micromamba on PATH
-	@command -v micromamba >/dev/null || { echo "make test-peers needs micromamba on PATH, to install Consul, Traefik, Prometheus, Helm and Redis 8." >&2; exit 1; }
+	@command -v micromamba >/dev/null || { echo "make test-peers needs micromamba on PATH, to install Consul, Traefik, Prometheus, Helm, pgvector and Redis 8." >&2; exit 1; }
 	@$(RUN_TESTS) peers $(SELECTION)
 
 test-long: test-configure ## soak tests, large third-party programs, the slow mutants, the sanitized tests, and the linters on all new files; or those that match T=
 	@$(RUN_TESTS) long $(SELECTION)
 
-sanitize: test-packages ## every C++ test and SEEDS=100 simulations under ASan and UBSan
+sanitize: test-packages ## the short C++ tests and SEEDS=100 simulations under ASan and UBSan
 	@$(CONFIGURE) asan-ubsan >/dev/null
 	@$(RUN_TESTS) sanitize --seeds $(or $(SEEDS),100)
 
