@@ -18,7 +18,7 @@ from demo_cluster import AT_END, BINARY, NETWORK, DemoCluster, claim, does, main
 from verify.verify_support import UNDECIDED, VALID, VIOLATED, Once, claim_found, claim_valid, lockstep, proxy, read_resp, verify, workloads
 
 SQL = ("sql-serializable", "sql-repeatable-read", "sql-read-committed", "sql-snapshot", "sql-foreign-keys", "sql-migration")
-SERVER = f"{NETWORK}.11"
+SERVER = f"{NETWORK}.101"  # PostgreSQL keeps running while faults add nodes at the low addresses
 POSTGRES = f"{SERVER}:5432"
 PROGRAMS = Path("/usr/lib/postgresql/15/bin")
 RUNS = int(os.environ.get("RUNS", "1"))
