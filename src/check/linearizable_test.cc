@@ -191,6 +191,25 @@ TEST(Linearizable, AHopelessSearchEndsSoon) {
   EXPECT_LT(verdict.steps, 3'100'000U);
 }
 
+// A node with a full disk serves reads and fails each write at once, with an unknown outcome.
+TEST(Linearizable, UnknownWritesThatHideEachOtherAreNotCombined) {
+  std::vector<Operation> ops;
+  for (std::uint64_t i = 0; i < 60; ++i)
+    ops.push_back(Lost(Put(100 + i, "x", std::to_string(i)), 1));
+  // The order in which these began is wrong, so the search gets stuck once.
+  ops.push_back(At(Put(1, "x", "a"), 2, 5));
+  ops.push_back(At(Put(2, "x", "b"), 3, 4));
+  ops.push_back(At(Saw(Get(1, "x"), "a"), 6, 7));
+  // Any of the unknown writes could explain this refusal, so none can be left out.
+  Operation swap = Refused(CompareAndSwap(1, "x", "b", "c"));
+  swap.failure.clear();
+  ops.push_back(At(swap, 8, 9));
+  const LinearizableOptions options{.witness = false, .steps_max = 100'000};
+  EXPECT_EQ(CheckLinearizable({ops}, options).answer, Answer::kOk);
+  ops.push_back(At(Saw(Get(1, "x"), "b"), 10, 11));
+  EXPECT_EQ(CheckLinearizable({ops}, options).answer, Answer::kViolation);
+}
+
 // Transactions that join every key, and deletions that may come at any time (leases): what no
 // search can afford, the revisions explain; and they do not explain away a wrong read.
 TEST(Linearizable, RevisionsExplainWhatASearchCannot) {

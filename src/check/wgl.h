@@ -129,10 +129,11 @@ struct WglResult {
 };
 
 /// Decides whether some order of the operations respects real time and the model: Wing and Gong's
-/// search with Lowe's memo [Wing-Gong 1993; Lowe 2017, "Testing for linearizability" §4]. Three
+/// search with Lowe's memo [Wing-Gong 1993; Lowe 2017, "Testing for linearizability" §4]. Four
 /// cuts keep it near linear on real histories:
 ///  - a read that is legal and leaves the state as it is can be taken at once and for good;
 ///  - optional operations (unknown outcome) are tried only where the required ones are stuck;
+///  - an optional operation is not tried after another one that makes no difference to its result;
 ///  - a memo entry covers every branch that spent more of the first 64 optional ones to get there.
 template <SequentialModel M>
 class WglSearch {
@@ -292,10 +293,18 @@ class WglSearch {
       ++steps_;
       next = state;
       if (!model_.Step(next, optional_[i].op) || next == state) continue;
+      if (HidesLastOptional(optional_[i].op, next)) continue;
       const std::uint64_t spent = spent_ | (i < 64 ? 1ULL << i : 0);
       if (memo.Insert(Key(next, OptionalElement(i)), spent, looks_)) return i;
     }
     return static_cast<std::uint32_t>(optional_.size());
+  }
+  /// The branch that takes `op` in place of the last optional operation reaches the same state and
+  /// spends less. The memo would learn that only after every combination of them.
+  bool HidesLastOptional(std::uint32_t op, const State& result) const {
+    if (frames_.empty() || !frames_.back().is_optional) return false;
+    State alone = frames_.back().before;
+    return model_.Step(alone, op) && alone == result;
   }
   void Spend(std::uint32_t i, const State& before) {
     frames_.push_back({before, i, true, false});
