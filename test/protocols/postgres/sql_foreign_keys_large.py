@@ -12,10 +12,13 @@ from protocols.postgres.e2e_sql_key_lists import BEYOND_EXACT_LOCKS, connect, fi
 
 ROWS = int(os.environ.get("ROWS", "5000000"))
 MEMORY_MIB = 512
+REQUEST_MIB = 64
 
 
 def rows_load_within_the_memory_bound():
-    with SqlCluster(1, environment={"COTERIE_MEMORY": f"{MEMORY_MIB}MiB"}, stable_leaders=True) as demo:
+    """The caches fill their budget, so the bound is the sum of both budgets."""
+    budgets = {"COTERIE_MEMORY": f"{MEMORY_MIB - REQUEST_MIB}MiB", "COTERIE_REQUEST_MEMORY": f"{REQUEST_MIB}MiB"}
+    with SqlCluster(1, environment=budgets, stable_leaders=True) as demo:
         one = connect(demo, work_mem="4MB")
         fill(one, "parent", "id int PRIMARY KEY", "g", ROWS)
         one.expect("CREATE TABLE child (id int PRIMARY KEY, parent int REFERENCES parent DEFERRABLE)", "CREATE TABLE")
