@@ -9,6 +9,7 @@ import shutil
 import subprocess
 import sys
 import tomllib
+from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 from demo_cluster import BINARY, claim
@@ -17,6 +18,7 @@ HERE = Path(__file__).resolve().parent
 RELEASE = os.environ["RELEASE"]
 HOME = BINARY.parent / "release_tests" / RELEASE
 TESTS = HOME / "source" / "test"
+AT_ONCE = 3  # as PROCESSORS in test/CMakeLists.txt; each script has its own addresses
 REASONS = ("wording", "lifted refusal", "corrected result", "internals")
 # The scripts inspect a node that they have damaged, which would race with its automatic rebuild.
 ENVIRONMENT = {**os.environ, "PYTHONPATH": str(TESTS), "COTERIE_REBUILD_DAMAGED": "false"}
@@ -77,11 +79,11 @@ def main():
         done = run_script("redis_software/packages.py", HOME / folder, TESTS / folder)
         claim(done.returncode == 0, f"{folder} is installed", done.stdout)
     problems = []
-    for name in chosen:
-        done = run_script(f"{name}.py", HOME / "coterie")
-        found = problems_of(done, excuses.get(name, {}))
-        print(f"FAILED  {name}\n{done.stdout}" if found else f"ok      {name}", flush=True)
-        problems += [f"{name}: {problem}" for problem in found]
+    with ThreadPoolExecutor(AT_ONCE) as pool:
+        for name, done in zip(chosen, pool.map(lambda name: run_script(f"{name}.py", HOME / "coterie"), chosen), strict=True):
+            found = problems_of(done, excuses.get(name, {}))
+            print(f"FAILED  {name}\n{done.stdout}" if found else f"ok      {name}", flush=True)
+            problems += [f"{name}: {problem}" for problem in found]
     claim(not problems, f"the tests of {RELEASE} pass", *problems)
 
 
