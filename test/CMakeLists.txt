@@ -236,6 +236,8 @@ coterie_cluster_test(postgres_rails_long applications/postgres_rails.py)
 foreach(name prefect synapse wagtail)
   coterie_cluster_test(postgres_${name}_long applications/postgres_${name}.py PACKAGES ${name})
 endforeach()
+# These need most of the processors to answer within the servers' own timeouts.
+set_tests_properties(redis_large_long verify_plans_long verify_stores_long PROPERTIES PROCESSORS 4)
 set_tests_properties(e2e_memory_budget memory_budget_long redis_level_off_long PROPERTIES RUN_SERIAL ON)  # another test's load could cause an election
 
 # The front ends that have no C++ test of their own: CQL, S3, WebHDFS, Consul, DNS, xDS, SQS and the HTTP API's transactions.
