@@ -266,6 +266,10 @@ def the_change_log_is_complete_or_the_commit_fails(pair):
     rows(session, "COMMIT PREPARED 'held'")
     rows(other, f"{narrow}; INSERT INTO a VALUES (2)")
     rows(other, "CREATE TABLE b (id int); INSERT INTO b VALUES (1); ALTER PUBLICATION pub ADD TABLE b")
+    rows(other, "CREATE TABLE late (id int PRIMARY KEY)")
+    rows(session, "BEGIN; INSERT INTO late VALUES (1)")
+    rows(other, "ALTER PUBLICATION pub ADD TABLE late")
+    claim(state_of(session, "COMMIT") == "40001", "a writer that has missed the publication cannot commit")
     state = state_of(other, "TRUNCATE b; INSERT INTO b VALUES (1); ALTER TABLE b ALTER id TYPE text")
     claim(state == "0A000", "logged rows keep their types", state)
 
@@ -273,7 +277,7 @@ def the_change_log_is_complete_or_the_commit_fails(pair):
     rows(other, "UPDATE r SET n = 2; INSERT INTO b VALUES (2)")
     rows(other, "SELECT pg_sleep(6)")
     claim(state_of(session, "COMMIT") is None, "emptying the log does not fail a serializable writer")
-    rows(other, "DROP PUBLICATION pub; DROP TABLE a, b, r")
+    rows(other, "DROP PUBLICATION pub; DROP TABLE a, b, late, r")
 
 
 def slots_have_one_reader_and_an_exact_snapshot(pair):
@@ -312,6 +316,7 @@ def slots_have_one_reader_and_an_exact_snapshot(pair):
 if __name__ == "__main__":
     os.environ["PEER_OPTIONS"] = PEER_OPTIONS
     run_beside_postgres()
-    main(publications_are_defined_alike, changes_are_decoded_alike, a_subscriber_stays_equal, only_published_changes_arrive,
-         partial_publications_get_each_change, the_change_log_is_complete_or_the_commit_fails,
-         slots_have_one_reader_and_an_exact_snapshot, cluster=Pair())
+    # a_subscriber_stays_equal leaves tables whose names partial_publications_get_each_change also uses.
+    main(publications_are_defined_alike, changes_are_decoded_alike, partial_publications_get_each_change, a_subscriber_stays_equal,
+         only_published_changes_arrive, slots_have_one_reader_and_an_exact_snapshot, the_change_log_is_complete_or_the_commit_fails,
+         cluster=Pair())
