@@ -93,6 +93,11 @@ ActionSet LoggedActionsOf(const Catalog& catalog, const TablePtr& table) {
   return logged;
 }
 
+ActionSet LoggedActionsOf(const Catalog& catalog, Oid oid) {
+  const TablePtr table = HasPublications(catalog) ? catalog.Find(oid) : nullptr;
+  return table == nullptr ? 0 : LoggedActionsOf(catalog, table);
+}
+
 bool HasPublications(const Catalog& catalog) { return !PublicationsOf(catalog).empty(); }
 
 std::vector<Published> TablesOfPublication(const Catalog& catalog,

@@ -33,6 +33,8 @@ inline constexpr ActionSet kInsertActions = 1, kUpdateActions = 2, kDeleteAction
 /// Those that go to the change log (change_log.h), because a publication of the table has them but
 /// not all three.
 ActionSet LoggedActionsOf(const Catalog& catalog, const TablePtr& table);
+/// None if the catalog has no such table.
+ActionSet LoggedActionsOf(const Catalog& catalog, Oid oid);
 bool HasPublications(const Catalog& catalog);
 /// A rewrite of a published table keeps it, and any other new storage changes it.
 inline std::uint32_t OriginalStorageOf(const catalog::Relation& table) {

@@ -21,10 +21,7 @@ constexpr Duration kChangeLogPause = 5s;
 /// serializable one. It therefore leaves out recent records.
 constexpr std::uint64_t kChangeLogAgeUs = 30'000'000;
 
-/// As a record's key has it.
-std::uint64_t MicrosecondOf(runtime::World& world) {
-  return static_cast<std::uint64_t>(world.WallNow().latest_ns) / 1000;
-}
+std::uint64_t MicrosecondOf(std::int64_t ns) { return static_cast<std::uint64_t>(ns) / 1000; }
 
 Task<Status> RemoveLogKeys(node::RangeTransaction* transaction,
                            const std::vector<std::string>* keys) {
@@ -65,9 +62,8 @@ Task<Result<std::string>> TrimLogPage(runtime::World* world, node::Ranges* range
 void TrimChangeLogs(Database& database, const Work& work, const Catalog& catalog) {
   for (const auto& [oid, then] : work.written()) {
     for (const Catalog* const version : {then.get(), &catalog}) {
-      const TablePtr table = HasPublications(*version) ? version->Find(oid) : nullptr;
-      if (table != nullptr && LoggedActionsOf(*version, table) != 0)
-        database.Sweep({InsertLogStorage(table->stored.storage())});
+      if (LoggedActionsOf(*version, oid) != 0)
+        database.Sweep({InsertLogStorage(version->Find(oid)->stored.storage())});
     }
   }
 }
@@ -76,7 +72,7 @@ ChangeLogTrimmer::ChangeLogTrimmer(Database& database)
     : database_(database), woken_(database.world().executor()) {}
 
 void ChangeLogTrimmer::Wake(std::uint32_t storage) {
-  due_[storage] = MicrosecondOf(database_.world());
+  due_[storage] = MicrosecondOf(database_.world().WallNow().latest_ns);
   woken_.NotifyAll();
   if (!scope_.empty()) return;
   runtime::JobSpec spec{.kind = runtime::JobKind::kPurge,
@@ -85,7 +81,9 @@ void ChangeLogTrimmer::Wake(std::uint32_t storage) {
 }
 
 void ChangeLogTrimmer::BeginRound() {
-  const std::uint64_t end = MicrosecondOf(database_.world()) - kChangeLogAgeUs;
+  // Keys have the earliest time that the clock allows, which may be far from the latest.
+  const std::uint64_t end =
+      MicrosecondOf(database_.world().WallNow().earliest_ns) - kChangeLogAgeUs;
   for (const auto& [storage, woken] : due_) {
     txn::ScanPart& part = round_[storage];
     part.begin = part.end = ChangeLogPrefix(storage);

@@ -253,7 +253,7 @@ def partial_publications_get_each_change(pair):
 def the_change_log_is_complete_or_the_commit_fails(pair):
     await_version(pair.ours)
     session, other = connect(url(pair.demo)), connect(url(pair.demo))
-    rows(other, "CREATE TABLE a (id int PRIMARY KEY); CREATE TABLE r AS SELECT 1 AS n; CREATE PUBLICATION log FOR TABLE a")
+    rows(other, "CREATE TABLE a (id int PRIMARY KEY); CREATE PUBLICATION log FOR TABLE a")
     narrow, widen = (f"ALTER PUBLICATION log SET (publish = '{actions}')" for actions in ("insert", "insert, update, delete"))
     for ending in ("COMMIT", "CREATE TABLE z (); COMMIT"):
         rows(session, "BEGIN; INSERT INTO a VALUES (1)")
@@ -272,12 +272,7 @@ def the_change_log_is_complete_or_the_commit_fails(pair):
     claim(state_of(session, "COMMIT") == "40001", "a writer that has missed the publication cannot commit")
     state = state_of(other, "TRUNCATE b; INSERT INTO b VALUES (1); ALTER TABLE b ALTER id TYPE text")
     claim(state == "0A000", "logged rows keep their types", state)
-
-    rows(session, "BEGIN ISOLATION LEVEL SERIALIZABLE; TABLE r; INSERT INTO a VALUES (3)")
-    rows(other, "UPDATE r SET n = 2; INSERT INTO b VALUES (2)")
-    rows(other, "SELECT pg_sleep(6)")
-    claim(state_of(session, "COMMIT") is None, "emptying the log does not fail a serializable writer")
-    rows(other, "DROP PUBLICATION log; DROP TABLE a, b, late, r")
+    rows(other, "DROP PUBLICATION log; DROP TABLE a, b, late")
 
 
 def slots_have_one_reader_and_an_exact_snapshot(pair):

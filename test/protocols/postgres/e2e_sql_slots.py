@@ -87,6 +87,19 @@ def an_abandoned_slot_raises_a_condition_and_is_lost():
               "a lost slot cannot be read")
 
 
+def trimming_the_change_log_fails_no_serializable_writer():
+    # A shard that moves to another reactor forgets its reads, which would also fail the writer.
+    with DemoCluster(nodes=1, environment={"COTERIE_REACTORS": "1"}) as demo:
+        writer, other = connect(url(demo)), connect(url(demo))
+        await_version(other)
+        rows(other, "CREATE TABLE a (id int PRIMARY KEY); CREATE TABLE r AS SELECT 1 AS n")
+        rows(other, "CREATE PUBLICATION log FOR TABLE a WITH (publish = 'insert')")
+        rows(writer, "BEGIN ISOLATION LEVEL SERIALIZABLE; TABLE r; INSERT INTO a VALUES (1)")
+        rows(other, "UPDATE r SET n = 2; INSERT INTO a VALUES (2)")
+        rows(other, "SELECT pg_sleep(6)")  # more than the pause between two rounds
+        claim(state_of(writer, "COMMIT") is None, "the writer commits before the change of what it has read")
+
+
 if __name__ == "__main__":
     main(pg_recvlogical_gets_every_transaction, a_large_transaction_stays_within_the_memory_bound,
-         an_abandoned_slot_raises_a_condition_and_is_lost)
+         an_abandoned_slot_raises_a_condition_and_is_lost, trimming_the_change_log_fails_no_serializable_writer)

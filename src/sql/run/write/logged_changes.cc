@@ -10,13 +10,16 @@
 
 namespace coterie::sql {
 
-ChangeLogger::ChangeLogger(Execution& execution, const TablePtr& table)
-    : x_(execution), table_(*table), actions_(LoggedActionsOf(*execution.session.catalog, table)) {
+ActionSet ActionsToLog(const Execution& x, const TablePtr& table) {
+  const ActionSet now = LoggedActionsOf(*x.session.catalog, table);
   // The commit compares the publications only with those of the transaction's first write.
-  const auto first = x_.work.written().find(table->oid());
-  if (first != x_.work.written().end() && first->second != x_.session.catalog)
-    actions_ |= LoggedActionsOf(*first->second, table);
+  const auto first = x.work.written().find(table->oid());
+  if (first == x.work.written().end() || first->second == x.session.catalog) return now;
+  return now | LoggedActionsOf(*first->second, table);
 }
+
+ChangeLogger::ChangeLogger(Execution& execution, const TablePtr& table)
+    : x_(execution), table_(*table), actions_(ActionsToLog(execution, table)) {}
 
 runtime::Task<SqlStatus> ChangeLogger::Add(const Row* before, const Row* after) {
   ActionSet action = kUpdateActions;

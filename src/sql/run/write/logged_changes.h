@@ -5,6 +5,9 @@
 
 namespace coterie::sql {
 
+/// The actions that a statement must write to the change log; mostly none.
+ActionSet ActionsToLog(const Execution& x, const TablePtr& table);
+
 /// Writes a statement's changes of one table to the change log (catalog/change_log.h).
 class ChangeLogger {
  public:

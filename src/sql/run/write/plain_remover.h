@@ -17,7 +17,7 @@ class SortedEntries;
 class PlainRemover {
  public:
   /// Requires: nothing observes the rows of `plan` or refers to them.
-  static bool Suits(const Modify& plan, Execution& execution);
+  static bool Suits(const Modify& plan, const Execution& execution);
   /// All outlive it. `entries` is null only if the table has no index.
   PlainRemover(const Modify& plan, Execution& execution, SortedEntries* entries);
 

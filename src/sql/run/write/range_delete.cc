@@ -101,7 +101,7 @@ Task<SqlResult<std::optional<std::uint64_t>>> DeleteByRange(const Modify* plan,
                                                             const TableScan* scan, Execution* x,
                                                             Frame frame, std::uint64_t rows_min) {
   Work& work = x->work;
-  if (!DeletesRanges(*plan, *scan) || ChangeLogger(*x, plan->rules->table).is_needed())
+  if (!DeletesRanges(*plan, *scan) || ActionsToLog(*x, plan->rules->table) != 0)
     co_return std::nullopt;
   COT_CO_ASSIGN(std::vector<KeySpan> rows, co_await SpansOf(scan, x, frame));
   if (rows.empty() || rows.size() > kDeletedRangesMax) co_return std::nullopt;

@@ -66,7 +66,7 @@ bool IsLargeFirstBatch(const Batch& rows) {
 bool TableLoader::MayInsert(const Insert& plan, Execution& x, const Batch& first) {
   if (!IsLargeFirstBatch(first) || ObservesRows(plan) || plan.table_oid_place >= 0 ||
       x.snapshot.has_other_writers() || !CanBeLoaded(*plan.rules, x) ||
-      LogsInserts(x, plan.rules->table) || ChangeLogger(x, plan.rules->table).is_needed()) {
+      LogsInserts(x, plan.rules->table) || ActionsToLog(x, plan.rules->table) != 0) {
     return false;
   }
   if (AreUntouched(*plan.rules, x.work, Fills::kTable)) return true;

@@ -20,11 +20,7 @@ using runtime::Task;
 namespace {
 
 ActionSet NewlyLoggedActions(const Catalog& then, const Catalog& now, Oid oid) {
-  const auto actions = [oid](const Catalog& catalog) {
-    const TablePtr table = catalog.Find(oid);
-    return table == nullptr ? 0 : LoggedActionsOf(catalog, table);
-  };
-  return actions(now) & ~actions(then);
+  return LoggedActionsOf(now, oid) & ~LoggedActionsOf(then, oid);
 }
 
 /// The change log must have all of a transaction's changes that are published. `latest`: the
