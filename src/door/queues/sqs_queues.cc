@@ -240,6 +240,9 @@ std::string UrlJson(const SqsCall& call) {
 Task<SqsAnswer> CreateQueue(SqsCall* call) {
   const std::string& name = call->in.queue;
   node::Streams& streams = *call->call.options.streams;
+  // It may just have been deleted through another node. If that cannot be learned, the clients that
+  // create their queue at each start still go on.
+  if (streams.Find(name) != nullptr) (void)co_await streams.CatchUp(call->call.Deadline());
   const node::StreamInfo* const there = streams.Find(name);
   auto wanted = RequestedQueue(*call, there == nullptr ? 0 : there->partitions);
   if (!wanted) co_return std::unexpected(wanted.error());

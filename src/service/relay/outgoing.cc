@@ -38,6 +38,7 @@ Outgoing::Outgoing(const Host& host, std::string keyspace, runtime::Job& job,
       ready_memory_(host.world->memory().Charge(runtime::MemoryConsumer::kBackground)),
       loads_(host.world->executor(), kLoadingQueuesMax),
       retries_(host.world->executor(), kLoadingQueuesMax),
+      catalog_reads_(host.world->executor(), 1),
       forgotten_(host.world->executor()) {}
 
 void Outgoing::Offer(SealedBatch batch) {
@@ -93,6 +94,7 @@ Outgoing::Failure Outgoing::OldestFailure() const {
 void Outgoing::Push(Queue& queue, SealedBatch batch) {
   ready_memory_.Resize(ready_memory_.bytes() + batch.bytes);
   queue.ready.push_back(std::move(batch));
+  ++pushed_;
 }
 
 void Outgoing::Pop(Queue& queue) {
@@ -146,9 +148,22 @@ Task<Status> Outgoing::Load(const std::string* destination, Queue* queue) {
   co_return Ok();
 }
 
+Task<Status> Outgoing::AwaitTopics() {
+  const std::uint64_t needed = pushed_;
+  const runtime::Semaphore::Permit permit = co_await catalog_reads_.Acquire(1);
+  if (topics_known_for_ >= needed) co_return Ok();
+  const std::uint64_t pushed = pushed_;
+  COT_CO_TRY(co_await host_.streams->CatchUp(host_.world->Now() + kBatchLoadTimeout));
+  topics_known_for_ = pushed;
+  co_return Ok();
+}
+
 Task<Status> Outgoing::DeliverFirst(Queue* queue) {
   while (finished_.size() >= kFinishedBatchesMax) co_await forgotten_.Wait();
   SealedBatch& batch = queue->ready.front();
+  // A deleted topic's partitions accept records for a while, even when a new topic has its name.
+  if (!batch.batch.effects().empty() && batch.batch.effects(0).has_record())
+    COT_CO_TRY(co_await AwaitTopics());
   if (COT_RELAY_MUTANT(kRebuildsBatch))
     batch.batch.set_producer(streams::RelayProducerOf(host_.world->random().Next()));
   COT_CO_ASSIGN(std::vector<effects::Undelivered> refused, co_await Deliver(&host_, &batch));

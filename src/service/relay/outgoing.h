@@ -62,6 +62,8 @@ class Outgoing {
   runtime::Task<Status> DeliverSome(const std::string* destination, Queue* queue);
   runtime::Task<Status> Load(const std::string* destination, Queue* queue);
   runtime::Task<Status> DeliverFirst(Queue* queue);
+  /// Returns when this node knows the topics as they were when the last batch became ready.
+  runtime::Task<Status> AwaitTopics();
   void Push(Queue& queue, SealedBatch batch);
   void Pop(Queue& queue);
 
@@ -76,6 +78,9 @@ class Outgoing {
   runtime::MemoryCharge ready_memory_;
   runtime::Semaphore loads_;
   runtime::Semaphore retries_;  // the same for failing queues, which must not hold up the others
+  std::uint64_t pushed_ = 0;    // how many batches have become ready
+  std::uint64_t topics_known_for_ = 0;  // `pushed_` before the last read of the stream catalog
+  runtime::Semaphore catalog_reads_;    // one read serves all queues that wait for it
   runtime::Notification forgotten_;
   runtime::Scope scope_;
 };

@@ -256,6 +256,19 @@ def queue_messages_are_processed_once(demo):
             client.delete_queue(QueueUrl=url)
 
 
+def a_record_reaches_the_newest_topic_of_its_name(demo):
+    wait_for("SQL is served", lambda: not refusal(demo))
+    clients = [sqs(demo, name) for name in demo.nodes]
+    with session(demo, options=AWAITS) as one:
+        for n in range(60):
+            client = clients[n % len(clients)]
+            url = client.create_queue(QueueName="renewed")["QueueUrl"]
+            expect(one, f"SELECT coterie.publish('renewed', '{n}')")
+            found = client.get_queue_attributes(QueueUrl=url, AttributeNames=["ApproximateNumberOfMessages"])["Attributes"]
+            claim(found == {"ApproximateNumberOfMessages": "1"}, "the new queue has the message", n, found, one.notices)
+            client.delete_queue(QueueUrl=url)
+
+
 def events_keep_their_order(demo):
     wait_for("SQL is served", lambda: not refusal(demo))
     with session(demo, options=AWAITS) as one:
@@ -365,6 +378,6 @@ if __name__ == "__main__":
     main(records_share_the_fate_of_their_transaction, records_arrive_in_commit_order, records_are_as_kafka_clients_write_them,
          a_large_transaction_stays_together, mistakes_fail_the_statement, a_users_schema_wins, each_record_is_consumed_once,
          consumers_never_skip, a_consumer_finds_the_rows_of_its_records, a_drop_waits_for_the_delivery, a_kafka_consumer_deduplicates,
-         queue_messages_are_processed_once, events_keep_their_order,
+         queue_messages_are_processed_once, a_record_reaches_the_newest_topic_of_its_name, events_keep_their_order,
          an_invalidation_aborts_a_filler, a_backlog_is_bounded_and_visible, refused_records_are_kept, stored_batches_survive_crashes,
          grants_are_the_callers, cluster=SqlCluster())
