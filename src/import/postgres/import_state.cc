@@ -93,6 +93,10 @@ PgStatus ImportState::Begin() {
   return was_taken_over_ ? Stop("another run has taken over the import") : PgStatus();
 }
 
+void ImportState::CheckOwner() {
+  if (target_.Execute("ROLLBACK") && Begin()) (void)target_.Execute("ROLLBACK");
+}
+
 PgStatus ImportState::CommitCopy(const SourceTable& table, std::uint64_t snapshot_lsn) {
   COT_TRY(target_.Execute(
       fmt::format("DELETE FROM coterie_import.copied WHERE source_oid = {0}; "

@@ -45,6 +45,8 @@ class ImportState {
   /// Only the removal of the slot and of the state is left.
   PgStatus MarkCompared();
 
+  /// Ends any open transaction, and updates was_taken_over() if the target answers.
+  void CheckOwner();
   bool was_taken_over() const { return was_taken_over_; }
 
   std::string source;  ///< names its database and its server

@@ -52,7 +52,10 @@ class ImportAttempt {
 
   PgStatus Run() {
     const PgStatus done = RunSteps();
-    if (done || !state_.was_taken_over() || spec_.mode != Mode::kFollow) return done;
+    if (done || spec_.mode != Mode::kFollow) return done;
+    // The run that takes over removes the slot and the state, which can fail any step of this one.
+    if (run_.has_state && !done.error().is_transient) state_.CheckOwner();
+    if (!state_.was_taken_over()) return done;
     run_.result.outcome = "Another run has taken over the import.";
     return {};
   }

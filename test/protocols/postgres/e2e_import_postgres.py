@@ -161,6 +161,23 @@ def a_table_that_is_truncated_during_a_copy_is_not_taken_for_empty(demo):
     claim(copying.returncode == 0 and rows(connect(url(demo, "emptied")), "TABLE z") == [(1,)], "the table has its row")
 
 
+def a_follower_that_reconnects_during_the_cutover_ends_well(demo):
+    await_version(connect(url(demo)))
+    source = new_source("ending", "CREATE TABLE t (id int PRIMARY KEY)")
+    following = start_following(demo, "ending")
+    try:
+        following.waits_for("caught up", "the import follows")
+        cutover, target = connect(url(demo, "ending")), connect(url(demo, "ending"))
+        rows(cutover, "BEGIN; DROP SCHEMA coterie_import CASCADE")
+        rows(source, "SELECT pg_terminate_backend(active_pid) FROM pg_replication_slots")
+        wait_for("the follower waits for its state", lambda: rows(target, "SELECT 1 FROM pg_locks WHERE NOT granted"))
+        rows(cutover, "COMMIT")
+        claim(following.process.wait(120) == 0, "the follower ends without an error", following.output())
+    finally:
+        following.process.kill()
+    rows(source, "SELECT pg_drop_replication_slot(slot_name) FROM pg_replication_slots")
+
+
 def start_pgbench(to):
     return subprocess.Popen([f"{PROGRAMS}/pgbench", "-n", "-c", "2", "-R", "150", "-T", "900", to], stdout=subprocess.DEVNULL,
                             stderr=subprocess.DEVNULL)
@@ -249,5 +266,6 @@ if __name__ == "__main__":
     os.environ["PEER_OPTIONS"] = PEER_OPTIONS
     run_beside_postgres()
     main(obstacles_are_listed_and_nothing_changes, types_and_objects_move, a_source_may_change_while_it_is_followed,
-         a_table_that_is_truncated_during_a_copy_is_not_taken_for_empty, pgbench_moves_in_and_back,
+         a_table_that_is_truncated_during_a_copy_is_not_taken_for_empty, a_follower_that_reconnects_during_the_cutover_ends_well,
+         pgbench_moves_in_and_back,
          *([sample_database_moves_in_and_back] if "SAMPLE" in os.environ else []), cluster=DemoCluster(nodes=3))
