@@ -80,10 +80,13 @@ def estimates_are_near_the_true_counts(demo):
             "coupon IS NULL", "coupon IS NOT NULL", "coupon < 100", "coupon <> 3", "coupon IS DISTINCT FROM 3", "NOT (coupon < 100)",
             "at > '2021-07-01'", "at >= date '2020-02-01' AND at < date '2020-02-03'", "day < timestamp '2020-01-20 12:00'",
             "at > now() - interval '1 day'", "at < now()", "day > date '2020-01-01' + 500", "extract(year FROM day) = 2021",
-            "email LIKE 'Bob%'", "email LIKE 'Bob32%'", "email LIKE '%a.org'", "email NOT LIKE '%a.org'", "email ~ '^[AB]'",
+            "email LIKE 'Bob%'", "email LIKE 'Bob32%'", "email ~ '^[AB]'",
             "lower(email) LIKE 'cy5%'", "lower(email) > 'd'", "lower(email) = 'nobody'", "(shop, number) > (45, 400)",
-            "shop = 3 AND number = 9", "gift AND state = 'open'", "gift OR buyer = 2", "id % 4 = 0", "shop = buyer"]
-        queries = [f"FROM sale WHERE {condition}" for condition in conditions] + [
+            "shop = 3 AND number = 9", "gift AND state = 'open'", "gift OR buyer = 2", "shop = buyer"]
+        # These are tried on a histogram's 101 bounds, so a random sample would fail about one run in forty.
+        expect(db, "CREATE TABLE unsampled AS SELECT id, email FROM sale WHERE id <= 20101", "ANALYZE unsampled")
+        tried = [f"FROM unsampled WHERE {condition}" for condition in ("email LIKE '%a.org'", "email NOT LIKE '%a.org'", "id % 4 = 0")]
+        queries = [f"FROM sale WHERE {condition}" for condition in conditions] + tried + [
             "FROM sale s JOIN buyer b ON b.id = s.buyer", "FROM sale s JOIN buyer b ON b.id = s.coupon WHERE land = 3",
             "FROM sale a JOIN sale b ON (a.shop, a.number) = (b.shop, b.number)", "FROM sale GROUP BY shop", "FROM sale GROUP BY day"]
         wrong = []
