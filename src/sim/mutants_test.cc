@@ -47,6 +47,7 @@ struct Case {
   Planted planted;
   std::uint64_t seeds_max;
   bool (*may_show)(const Plan&) = nullptr;  // other plans are left out
+  void (*add_faults)(Plan&) = nullptr;
 };
 
 bool HasRegisters(const Plan& plan) { return plan.redis_clients > 0 && plan.lock; }
@@ -72,6 +73,23 @@ bool LosesLog(const Plan& plan) {
          });
 }
 
+/// One of three replicas misses the writes before another loses its log. The third, which alone has
+/// them, is then cut off.
+void IsolateAroundLogLoss(Plan& plan) {
+  const FaultEvent loss = *std::ranges::find(plan.faults, FaultKind::kLoseLog, &FaultEvent::kind);
+  const Duration at = loss.at + loss.length;
+  const auto isolate = [&](std::uint32_t next, Duration from, Duration until) {
+    return FaultEvent{.kind = FaultKind::kIsolate,
+                      .at = from,
+                      .length = std::min(until, plan.safety) - from,
+                      .replicas = {(loss.replicas.front() + next) % plan.replicas}};
+  };
+  if (plan.replicas != 3 || at >= plan.safety) return;
+  plan.faults.push_back(isolate(1, at / 2, at));
+  plan.faults.push_back(isolate(2, at, at + 5s));
+  std::ranges::sort(plan.faults, {}, &FaultEvent::at);
+}
+
 /// Ends this process: kKilled at the first seed that fails.
 [[noreturn]] void Hunt(const Case& mutant) {
   node::active_mutant = mutant.planted.driver;
@@ -82,8 +100,9 @@ bool LosesLog(const Plan& plan) {
   redis::ordered::active_mutant = mutant.planted.ordered;
   const ClusterFactory factory = EtcdClusterFactory();
   for (std::uint64_t seed = 1; seed <= mutant.seeds_max; ++seed) {
-    const Plan plan = DrawPlan(seed);
+    Plan plan = DrawPlan(seed);
     if (mutant.may_show != nullptr && !mutant.may_show(plan)) continue;
+    if (mutant.add_faults != nullptr) mutant.add_faults(plan);
     const RunReport report = RunPlan(plan, factory);
     if (report.ok()) continue;
     std::printf("killed by seed %lu: %s\n", seed, report.explanation.substr(0, 160).c_str());
@@ -222,8 +241,12 @@ TEST_P(RareClusterMutant, IsKilled) { CheckKilled(GetParam()); }
 INSTANTIATE_TEST_SUITE_P(
     Rare, RareClusterMutant,
     testing::Values(
-        // node/paxos/mutants_test.cc kills it each time.
-        Case{"AnswerAfterLogCut", {.registers = Registers::kAnswerAfterLogCut}, 10000, LosesLog},
+        Case{"NoneAfterLogCut", {}, 3000, LosesLog, IsolateAroundLogLoss},
+        Case{"AnswerAfterLogCut",
+             {.registers = Registers::kAnswerAfterLogCut},
+             50000,
+             LosesLog,
+             IsolateAroundLogLoss},
         Case{"RevokeAsDeposedLeader", {.driver = Mutant::kRevokeAsDeposedLeader}, 5000},
         // A leader notices a member that lost what it had
         // acknowledged and sends it again: now the leader must
