@@ -143,6 +143,7 @@ COT_FEATURE(kHistoryHolds, 12)  // backups and archives hold history under their
 COT_FEATURE(kStagedRestores, 12)  // a restore fills a hidden keyspace, then swaps it in
 COT_FEATURE(kKeyedMessageIds, 12)  // the deduplication ID of an HTTP message includes its key
 COT_FEATURE(kPublishSequences, 12)  // Redis pub/sub messages between nodes are numbered
+COT_FEATURE(kReplyParts, 12)  // a large reply to a forwarded Redis command is sent in parts
 COT_FEATURE(kRedisNoTouch, 12)  // a forwarded command carries CLIENT NO-TOUCH
 COT_FEATURE(kRedisKeyHolds, 12)  // MOVE holds its key at the leader
 COT_FEATURE(kRedisReservations, 12)  // blocked clients reserve keys, and retry on several

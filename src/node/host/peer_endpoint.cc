@@ -2,11 +2,13 @@
 
 #include <algorithm>
 #include <chrono>
+#include <type_traits>
 #include <vector>
 
 #include "node/host/bulk_connection.h"
 #include "node/host/call_codec.h"
 #include "node/host/call_trace.h"
+#include "node/host/reply_parts.h"
 #include "node/host/shard_locator.h"
 #include "resilience/backoff.h"
 #include "runtime/moving_stream.h"
@@ -34,6 +36,12 @@ bool CarriesClientRequest(Method method) {
 }
 
 }  // namespace
+
+struct PeerEndpoint::PartialReply {
+  explicit PartialReply(TransitMemory& memory) : held(memory) {}
+  TransitMemory::Held held;
+  ReplyAssembler assembler;
+};
 
 PeerEndpoint::PeerEndpoint(runtime::World& world, NodeId self, std::size_t calls_max)
     : world_(world),
@@ -105,7 +113,7 @@ runtime::Task<void> PeerEndpoint::Loop(net::Frame frame) {
   if (static_cast<FrameType>(frame.type) == FrameType::kCall) {
     OnCallFrame(self_, frame);
   } else {
-    OnReplyFrame(self_, frame.body);
+    OnReplyFrame(self_, FrameType::kReply, frame.body);
   }
 }
 
@@ -202,7 +210,8 @@ void PeerEndpoint::OnFrame(NodeId from, const net::Frame& frame) {
     case FrameType::kCall:
       return OnCallFrame(from, frame);
     case FrameType::kReply:
-      return OnReplyFrame(from, frame.body);
+    case FrameType::kReplyPart:
+      return OnReplyFrame(from, type, frame.body);
     case FrameType::kHello:
     case FrameType::kBulkHello:
     case FrameType::kReactorHello:
@@ -282,10 +291,39 @@ Status PeerEndpoint::AdmitForwarded(std::size_t bytes) {
 }
 
 // Heartbeats and small calls are never behind more than two large replies.
-bool PeerEndpoint::TryReply(NodeId to, const BufferChain& reply) {
+bool PeerEndpoint::TryReply(NodeId to, FrameType type, const BufferChain& reply) {
   constexpr std::size_t kLargeReplyBytes = std::size_t{1} << 20;
   if (reply.size() > kLargeReplyBytes && QueuedBytes(to) > kLargeReplyBytes) return false;
-  return Enqueue(to, FrameType::kReply, {.chain = &reply}, 0);
+  return Enqueue(to, type, {.chain = &reply}, 0);
+}
+
+// Nothing repeats a reply, and its caller may wait for minutes.
+runtime::Task<bool> PeerEndpoint::ReplyLater(const IncomingCall* call, FrameType type,
+                                             BufferChain reply) {
+  TransitMemory::Held waiting(transit_memory_, reply.size());
+  const Instant give_up = world_.Now() + kReplyQueuePatience;
+  resilience::Backoff backoff(resilience::kConflictRetry);
+  for (bool replaced = false; connected(call->from) && world_.Now() < call->deadline;) {
+    co_await runtime::Sleep(world_.executor(), backoff.Next());
+    if (world_.Now() >= give_up && !std::exchange(replaced, true)) {
+      type = FrameType::kReply;
+      reply = EncodePeerError(call->id, {ErrorCode::kOverloaded, Outcome::kUnknown,
+                                         "the other node could not send its reply"});
+      waiting.Resize(0);
+    }
+    if (TryReply(call->from, type, reply)) co_return !replaced;
+  }
+  co_return false;
+}
+
+runtime::Task<void> PeerEndpoint::ReplyInParts(const IncomingCall* call, Buffer reply) {
+  const TransitMemory::Held held(transit_memory_, reply.size());
+  for (std::size_t offset = 0; offset < reply.size(); offset += kReplyPartBytes) {
+    BufferChain part = EncodePeerReply(call->id, EncodeReplyPart(reply, offset));
+    if (TryReply(call->from, FrameType::kReplyPart, part)) continue;
+    const bool sent = co_await ReplyLater(call, FrameType::kReplyPart, std::move(part));
+    if (!sent) co_return;
+  }
 }
 
 template <class Body, class Handler>
@@ -304,26 +342,20 @@ runtime::Task<void> PeerEndpoint::ServeWith(IncomingCall call, Handler* handler)
   }
   auto answer = co_await std::move(served);
   served = {};  // frees the request
+  if constexpr (std::is_same_v<Body, std::string>) {
+    if (call.method == Method::kRedisCommand && call.from != self_ && answer &&
+        answer->size() > kWholeReplyBytesMax) {
+      co_return co_await ReplyInParts(&call, Buffer(std::move(*answer)));
+    }
+  }
   BufferChain reply = answer ? EncodePeerReply(call.id, BufferChain(std::move(*answer)))
                              : EncodePeerError(call.id, answer.error());
   if (call.from == self_) {
     Post(call.from, FrameType::kReply, std::move(reply), 0);
     co_return;
   }
-  if (TryReply(call.from, reply)) co_return;
-  // Nothing repeats a reply, and its caller may wait for minutes.
-  TransitMemory::Held waiting(transit_memory_, reply.size());
-  const Instant give_up = world_.Now() + kReplyQueuePatience;
-  resilience::Backoff backoff(resilience::kConflictRetry);
-  for (bool replaced = false; connected(call.from) && world_.Now() < call.deadline;) {
-    co_await runtime::Sleep(world_.executor(), backoff.Next());
-    if (world_.Now() >= give_up && !std::exchange(replaced, true)) {
-      reply = EncodePeerError(call.id, {ErrorCode::kOverloaded, Outcome::kUnknown,
-                                        "the other node could not send its reply"});
-      waiting.Resize(0);
-    }
-    if (TryReply(call.from, reply)) co_return;
-  }
+  if (TryReply(call.from, FrameType::kReply, reply)) co_return;
+  co_await ReplyLater(&call, FrameType::kReply, std::move(reply));
 }
 
 runtime::Task<void> PeerEndpoint::Serve(IncomingCall call, AnyCallHandler* handler) {
@@ -333,25 +365,33 @@ runtime::Task<void> PeerEndpoint::Serve(IncomingCall call, AnyCallHandler* handl
   return ServeWith<std::string>(std::move(call), &std::get<CallHandler>(*handler));
 }
 
-void PeerEndpoint::OnReplyFrame(NodeId from, const Buffer& body) {
+void PeerEndpoint::OnReplyFrame(NodeId from, FrameType type, const Buffer& body) {
   auto reply = DecodePeerReply(body);
   if (!reply) return;
   Result<Buffer> result = reply->body ? Result<Buffer>(body.SliceOrCopy(*reply->body))
                                       : std::unexpected(std::move(reply->body.error()));
   const std::size_t caller = reply->id % kReactorIndexes;
-  if (caller == index()) return Resolve(from, reply->id, std::move(result));
+  if (caller == index()) return Resolve(from, type, reply->id, std::move(result));
   if (locator_ == nullptr || caller >= locator_->count()) return;
   const Reactor& there = locator_->reactor(caller);
-  there.lane->Post(
-      [endpoint = there.endpoint, from, id = reply->id, result = std::move(result)]() mutable {
-        endpoint->Resolve(from, id, std::move(result));
-      });
+  there.lane->Post([endpoint = there.endpoint, from, type, id = reply->id,
+                    result = std::move(result)]() mutable {
+    endpoint->Resolve(from, type, id, std::move(result));
+  });
 }
 
-void PeerEndpoint::Resolve(NodeId from, std::uint64_t id, Result<Buffer> result) {
+void PeerEndpoint::Resolve(NodeId from, FrameType type, std::uint64_t id, Result<Buffer> result) {
   const auto pending = calls_.find(id);
   if (pending == calls_.end() || pending->second.to != from) return;
-  pending->second.slot->Set(std::move(result));
+  PendingCall& call = pending->second;
+  if (type == FrameType::kReplyPart && result) {
+    if (call.partial == nullptr) call.partial = std::make_shared<PartialReply>(transit_memory_);
+    std::optional<Result<Buffer>> whole = call.partial->assembler.Add(*result);
+    call.partial->held.Resize(call.partial->assembler.bytes());
+    if (!whole) return;
+    result = std::move(*whole);
+  }
+  call.slot->Set(std::move(result));
 }
 
 // ---- connections from the reactors of peers

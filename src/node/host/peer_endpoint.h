@@ -122,11 +122,13 @@ class PeerEndpoint : public Peers {
     std::map<Method, AnyCallHandler> handlers;
     runtime::Scope answers;
   };
+  struct PartialReply;
   struct PendingCall {
     NodeId to;
     bool bulk;
     bool unsent;
     runtime::Slot<Result<Buffer>>* slot;
+    std::shared_ptr<PartialReply> partial{};  // null until a part arrives
   };
   struct IncomingCall {
     NodeId from;
@@ -154,11 +156,14 @@ class PeerEndpoint : public Peers {
   template <class Body, class Handler>
   runtime::Task<void> ServeWith(IncomingCall call, Handler* handler);
   /// False: the send queue has to become shorter first, or there is no connection.
-  bool TryReply(NodeId to, const BufferChain& reply);
+  bool TryReply(NodeId to, FrameType type, const BufferChain& reply);
+  /// After TryReply has failed. False: the reply was dropped, or an error was sent in its place.
+  runtime::Task<bool> ReplyLater(const IncomingCall* call, FrameType type, BufferChain reply);
+  runtime::Task<void> ReplyInParts(const IncomingCall* call, Buffer reply);
   /// Whether the budget allows a large forwarded request. Error kOverloaded (not applied).
   Status AdmitForwarded(std::size_t bytes);
-  void OnReplyFrame(NodeId from, const Buffer& body);
-  void Resolve(NodeId from, std::uint64_t id, Result<Buffer> result);
+  void OnReplyFrame(NodeId from, FrameType type, const Buffer& body);
+  void Resolve(NodeId from, FrameType type, std::uint64_t id, Result<Buffer> result);
   runtime::Task<void> ReadConnection(NodeId from, std::size_t sender,
                                      std::unique_ptr<runtime::MovingStream> moving,
                                      net::FrameDecoder decoder);

@@ -1,5 +1,6 @@
 #pragma once
 
+#include <cstddef>
 #include <cstdint>
 
 namespace coterie::node {
@@ -23,7 +24,12 @@ enum class FrameType : std::uint16_t {
   kReactorHello = 14,  ///< the first frame from a reactor other than the first; since version 10
   kSiteLeaders = 17,   ///< replication/multi_leader/wire.h
   kGoodbye = 24,       ///< ends an idle connection, which is no loss; since version 11
+  kReplyPart = 25,     ///< reply_parts.h; since version 12
 };
+
+/// A reply up to this size fits into a frame. Only Method::kRedisCommand may have larger ones,
+/// which need Feature::kReplyParts.
+inline constexpr std::size_t kWholeReplyBytesMax = std::size_t{63} << 20;
 
 /// Every RPC between nodes. Numbers never change. IsShardMethod has a case for each, so a number
 /// that is used twice does not compile.

@@ -8,6 +8,7 @@
 #include "coterie/peer.pb.h"
 #include "net/frame.h"
 #include "node/host/bulk_connection.h"
+
 #include "runtime/sim/simulation.h"
 
 namespace coterie::node {
@@ -287,6 +288,26 @@ TEST_F(TransportTest, RepliesWaitForAFullQueue) {
   std::vector<Answer> answers;
   for (int i = 0; i < 20; ++i) answers.push_back(Call(kEcho, std::string(60'000, 'x'), 30s));
   for (const Answer& answer : answers) EXPECT_EQ(Await(answer).value_or("").size(), 60'005U);
+}
+
+TEST_F(TransportTest, RepliesLargerThanAFrameArriveWhole) {
+  StartBoth();
+  std::string large;
+  for (int n = 0; large.size() < (std::size_t{65} << 20); ++n)
+    large += std::to_string(n) + std::string(1000, 'x');
+  machines_[2].transport->OnCall(Method::kRedisCommand, [&](NodeId, std::string, Instant) {
+    return Echo(&machines_[2], large);
+  });
+  EXPECT_TRUE(Await(Call(Method::kRedisCommand, "")).value_or("") == "echo " + large);
+}
+
+TEST(ReplyPartsTest, AMissingPartFailsTheReply) {
+  const Buffer whole(std::string((2 * kReplyPartBytes) + 1, 'x'));
+  ReplyAssembler assembler;
+  EXPECT_FALSE(assembler.Add(EncodeReplyPart(whole, 0).ToString()).has_value());
+  const auto last = assembler.Add(EncodeReplyPart(whole, 2 * kReplyPartBytes).ToString());
+  ASSERT_TRUE(last.has_value() && !last->has_value());
+  EXPECT_EQ(last->error().outcome, Outcome::kUnknown);
 }
 
 TEST_F(TransportTest, ReplyThatNeverFitsBecomesAnError) {

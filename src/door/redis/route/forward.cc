@@ -208,16 +208,17 @@ Forwarder::Forwarder(runtime::World& world, node::ShardClient& router, node::Pee
 // The request is in memory already, so waiting would only keep it there for longer.
 runtime::Task<Result<std::string>> Forwarder::ServePeer(NodeId from, std::string body,
                                                         Instant deadline) {
-  // The transport would drop a larger reply, and the caller would time out.
-  constexpr std::size_t kBytesMax = 63u << 20;
   RequestAccount memory = RequestAccount().On(world_);
   runtime::Reservation request(*memory.account);
   if (!request.TryGrow(kRequestCopies * body.size())) co_return request.Refuse();
   if (!memory.account->large()) request.Resize(0);  // it may be a long poll
   Result<std::string> reply = co_await Serve(from, std::move(body), deadline, memory);
-  if (!reply || reply->size() <= kBytesMax) co_return reply;
+  if (!reply || reply->size() <= node::kWholeReplyBytesMax ||
+      HasFeature(router_.directory().map()->active_version, Feature::kReplyParts))
+    co_return reply;
   co_return FailUnknown(ErrorCode::kTooLarge, "the reply from another node is larger than " +
-                                                  std::to_string(kBytesMax) + " bytes");
+                                                  std::to_string(node::kWholeReplyBytesMax) +
+                                                  " bytes");
 }
 
 runtime::Task<std::string> Forwarder::RunWhereServed(Context context, OwnedWords words,
