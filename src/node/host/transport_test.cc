@@ -8,6 +8,7 @@
 #include "coterie/peer.pb.h"
 #include "net/frame.h"
 #include "node/host/bulk_connection.h"
+#include "node/host/reply_parts.h"
 
 #include "runtime/sim/simulation.h"
 
