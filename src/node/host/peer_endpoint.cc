@@ -27,6 +27,8 @@ constexpr std::size_t kForwardedBytesUnchecked = std::size_t{64} << 20;
 constexpr std::size_t kServedCopies = 2;
 // A reply that has not fitted into the send queue for this long is replaced by an error.
 constexpr Duration kReplyQueuePatience = 20s;
+constexpr std::size_t kLargeReplyBytes = std::size_t{1} << 20;
+constexpr Duration kReplyPartTimeout = 5s;
 
 /// Whether its body is a client's request, so that a client can be told to try again.
 bool CarriesClientRequest(Method method) {
@@ -49,7 +51,10 @@ PeerEndpoint::PeerEndpoint(runtime::World& world, NodeId self, std::size_t calls
       calls_max_(calls_max),
       transit_memory_(world.memory()),
       forwarded_memory_(world.memory()),
-      next_call_(world.random().Next() >> 16) {}
+      next_call_(world.random().Next() >> 16) {
+  on_call_[Method::kReplyPart] = SharedCallHandler(
+      [this](NodeId from, Buffer body, Instant) { return OnReplyPart(from, std::move(body)); });
+}
 
 std::size_t PeerEndpoint::index() const { return locator_ == nullptr ? 0 : locator_->index(); }
 
@@ -113,7 +118,7 @@ runtime::Task<void> PeerEndpoint::Loop(net::Frame frame) {
   if (static_cast<FrameType>(frame.type) == FrameType::kCall) {
     OnCallFrame(self_, frame);
   } else {
-    OnReplyFrame(self_, FrameType::kReply, frame.body);
+    OnReplyFrame(self_, frame.body);
   }
 }
 
@@ -210,8 +215,7 @@ void PeerEndpoint::OnFrame(NodeId from, const net::Frame& frame) {
     case FrameType::kCall:
       return OnCallFrame(from, frame);
     case FrameType::kReply:
-    case FrameType::kReplyPart:
-      return OnReplyFrame(from, type, frame.body);
+      return OnReplyFrame(from, frame.body);
     case FrameType::kHello:
     case FrameType::kBulkHello:
     case FrameType::kReactorHello:
@@ -291,39 +295,38 @@ Status PeerEndpoint::AdmitForwarded(std::size_t bytes) {
 }
 
 // Heartbeats and small calls are never behind more than two large replies.
-bool PeerEndpoint::TryReply(NodeId to, FrameType type, const BufferChain& reply) {
-  constexpr std::size_t kLargeReplyBytes = std::size_t{1} << 20;
+bool PeerEndpoint::TryReply(NodeId to, const BufferChain& reply) {
   if (reply.size() > kLargeReplyBytes && QueuedBytes(to) > kLargeReplyBytes) return false;
-  return Enqueue(to, type, {.chain = &reply}, 0);
+  return Enqueue(to, FrameType::kReply, {.chain = &reply}, 0);
 }
 
-// Nothing repeats a reply, and its caller may wait for minutes.
-runtime::Task<bool> PeerEndpoint::ReplyLater(const IncomingCall* call, FrameType type,
-                                             BufferChain reply) {
-  TransitMemory::Held waiting(transit_memory_, reply.size());
-  const Instant give_up = world_.Now() + kReplyQueuePatience;
-  resilience::Backoff backoff(resilience::kConflictRetry);
-  for (bool replaced = false; connected(call->from) && world_.Now() < call->deadline;) {
-    co_await runtime::Sleep(world_.executor(), backoff.Next());
-    if (world_.Now() >= give_up && !std::exchange(replaced, true)) {
-      type = FrameType::kReply;
-      reply = EncodePeerError(call->id, {ErrorCode::kOverloaded, Outcome::kUnknown,
-                                         "the other node could not send its reply"});
-      waiting.Resize(0);
-    }
-    if (TryReply(call->from, type, reply)) co_return !replaced;
-  }
-  co_return false;
-}
-
+// Each part is a call, so only one is under way, and one that a full queue has dropped is repeated.
 runtime::Task<void> PeerEndpoint::ReplyInParts(const IncomingCall* call, Buffer reply) {
   const TransitMemory::Held held(transit_memory_, reply.size());
   for (std::size_t offset = 0; offset < reply.size(); offset += kReplyPartBytes) {
-    BufferChain part = EncodePeerReply(call->id, EncodeReplyPart(reply, offset));
-    if (TryReply(call->from, FrameType::kReplyPart, part)) continue;
-    const bool sent = co_await ReplyLater(call, FrameType::kReplyPart, std::move(part));
-    if (!sent) co_return;
+    const Instant give_up = std::min(call->deadline, world_.Now() + kReplyQueuePatience);
+    for (resilience::Backoff backoff(resilience::kConflictRetry);;) {
+      if (QueuedBytes(call->from) <= kLargeReplyBytes) {
+        const Result<Buffer> received =
+            co_await CallShared(call->from, Method::kReplyPart,
+                                EncodePeerReply(call->id, EncodeReplyPart(reply, offset)),
+                                world_.Now() + kReplyPartTimeout, ShardId());
+        if (received) break;
+      }
+      if (world_.Now() >= give_up) {
+        const Error why{ErrorCode::kOverloaded, Outcome::kUnknown,
+                        "the other node could not send its reply"};
+        TryReply(call->from, EncodePeerError(call->id, why));
+        co_return;
+      }
+      co_await runtime::Sleep(world_.executor(), backoff.Next());
+    }
   }
+}
+
+runtime::Task<Result<BufferChain>> PeerEndpoint::OnReplyPart(NodeId from, Buffer body) {
+  OnReplyFrame(from, body, /*is_part=*/true);
+  co_return BufferChain();
 }
 
 template <class Body, class Handler>
@@ -354,8 +357,20 @@ runtime::Task<void> PeerEndpoint::ServeWith(IncomingCall call, Handler* handler)
     Post(call.from, FrameType::kReply, std::move(reply), 0);
     co_return;
   }
-  if (TryReply(call.from, FrameType::kReply, reply)) co_return;
-  co_await ReplyLater(&call, FrameType::kReply, std::move(reply));
+  if (TryReply(call.from, reply)) co_return;
+  // Nothing repeats a reply, and its caller may wait for minutes.
+  TransitMemory::Held waiting(transit_memory_, reply.size());
+  const Instant give_up = world_.Now() + kReplyQueuePatience;
+  resilience::Backoff backoff(resilience::kConflictRetry);
+  for (bool replaced = false; connected(call.from) && world_.Now() < call.deadline;) {
+    co_await runtime::Sleep(world_.executor(), backoff.Next());
+    if (world_.Now() >= give_up && !std::exchange(replaced, true)) {
+      reply = EncodePeerError(call.id, {ErrorCode::kOverloaded, Outcome::kUnknown,
+                                        "the other node could not send its reply"});
+      waiting.Resize(0);
+    }
+    if (TryReply(call.from, reply)) co_return;
+  }
 }
 
 runtime::Task<void> PeerEndpoint::Serve(IncomingCall call, AnyCallHandler* handler) {
@@ -365,29 +380,29 @@ runtime::Task<void> PeerEndpoint::Serve(IncomingCall call, AnyCallHandler* handl
   return ServeWith<std::string>(std::move(call), &std::get<CallHandler>(*handler));
 }
 
-void PeerEndpoint::OnReplyFrame(NodeId from, FrameType type, const Buffer& body) {
+void PeerEndpoint::OnReplyFrame(NodeId from, const Buffer& body, bool is_part) {
   auto reply = DecodePeerReply(body);
   if (!reply) return;
   Result<Buffer> result = reply->body ? Result<Buffer>(body.SliceOrCopy(*reply->body))
                                       : std::unexpected(std::move(reply->body.error()));
   const std::size_t caller = reply->id % kReactorIndexes;
-  if (caller == index()) return Resolve(from, type, reply->id, std::move(result));
+  if (caller == index()) return Resolve(from, reply->id, std::move(result), is_part);
   if (locator_ == nullptr || caller >= locator_->count()) return;
   const Reactor& there = locator_->reactor(caller);
-  there.lane->Post([endpoint = there.endpoint, from, type, id = reply->id,
+  there.lane->Post([endpoint = there.endpoint, from, is_part, id = reply->id,
                     result = std::move(result)]() mutable {
-    endpoint->Resolve(from, type, id, std::move(result));
+    endpoint->Resolve(from, id, std::move(result), is_part);
   });
 }
 
-void PeerEndpoint::Resolve(NodeId from, FrameType type, std::uint64_t id, Result<Buffer> result) {
+void PeerEndpoint::Resolve(NodeId from, std::uint64_t id, Result<Buffer> result, bool is_part) {
   const auto pending = calls_.find(id);
   if (pending == calls_.end() || pending->second.to != from) return;
   PendingCall& call = pending->second;
-  if (type == FrameType::kReplyPart && result) {
+  if (is_part && result) {
     if (call.partial == nullptr) call.partial = std::make_shared<PartialReply>(transit_memory_);
     std::optional<Result<Buffer>> whole = call.partial->assembler.Add(*result);
-    call.partial->held.Resize(call.partial->assembler.bytes());
+    call.partial->held.Resize(call.partial->assembler.memory_bytes());
     if (!whole) return;
     result = std::move(*whole);
   }

@@ -156,14 +156,13 @@ class PeerEndpoint : public Peers {
   template <class Body, class Handler>
   runtime::Task<void> ServeWith(IncomingCall call, Handler* handler);
   /// False: the send queue has to become shorter first, or there is no connection.
-  bool TryReply(NodeId to, FrameType type, const BufferChain& reply);
-  /// After TryReply has failed. False: the reply was dropped, or an error was sent in its place.
-  runtime::Task<bool> ReplyLater(const IncomingCall* call, FrameType type, BufferChain reply);
+  bool TryReply(NodeId to, const BufferChain& reply);
   runtime::Task<void> ReplyInParts(const IncomingCall* call, Buffer reply);
+  runtime::Task<Result<BufferChain>> OnReplyPart(NodeId from, Buffer body);
   /// Whether the budget allows a large forwarded request. Error kOverloaded (not applied).
   Status AdmitForwarded(std::size_t bytes);
-  void OnReplyFrame(NodeId from, FrameType type, const Buffer& body);
-  void Resolve(NodeId from, FrameType type, std::uint64_t id, Result<Buffer> result);
+  void OnReplyFrame(NodeId from, const Buffer& body, bool is_part = false);
+  void Resolve(NodeId from, std::uint64_t id, Result<Buffer> result, bool is_part);
   runtime::Task<void> ReadConnection(NodeId from, std::size_t sender,
                                      std::unique_ptr<runtime::MovingStream> moving,
                                      net::FrameDecoder decoder);

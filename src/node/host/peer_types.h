@@ -24,7 +24,6 @@ enum class FrameType : std::uint16_t {
   kReactorHello = 14,  ///< the first frame from a reactor other than the first; since version 10
   kSiteLeaders = 17,   ///< replication/multi_leader/wire.h
   kGoodbye = 24,       ///< ends an idle connection, which is no loss; since version 11
-  kReplyPart = 25,     ///< reply_parts.h; since version 12
 };
 
 /// A reply up to this size fits into a frame. Only Method::kRedisCommand may have larger ones,
@@ -80,6 +79,7 @@ enum class Method : std::uint32_t {
   kMeshVersion = 93,        ///< a tree::VersionPoll about the service registry; since version 11
   kPrimaryLeases = 94,      ///< a tree::LeaseRequests, for the control leader; since version 11
   kLoadReport = 96,         ///< a load::Reports, for the control leader; since version 11
+  kReplyPart = 97,          ///< a part of the reply to the receiver's call; since version 12
 };
 
 /// Whether the replica of an ordered shard handles it, rather than the node. A node without that
@@ -128,6 +128,7 @@ constexpr bool IsShardMethod(Method method) {
     case Method::kMesh:
     case Method::kRebuild:
     case Method::kLoadReport:
+    case Method::kReplyPart:
     case Method::kMapFeed:
     case Method::kEtcdCalls:
     case Method::kCatalogVersion:

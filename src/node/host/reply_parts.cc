@@ -24,6 +24,7 @@ BufferChain EncodeReplyPart(const Buffer& whole, std::size_t offset) {
 std::optional<Result<Buffer>> ReplyAssembler::Add(std::string_view part) {
   const std::optional<std::uint64_t> offset = GetFixed64(part);
   const std::optional<std::uint64_t> size = GetFixed64(part);
+  if (offset && *offset < received_.size()) return std::nullopt;
   if (offset != received_.size() || !size || *size > kAssembledBytesMax ||
       received_.size() + part.size() > *size) {
     return FailUnknown(ErrorCode::kConnectionClosed, "a part of the other node's reply was lost");

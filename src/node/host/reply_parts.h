@@ -1,7 +1,8 @@
 #pragma once
 
-// A reply that is too large for one frame is sent in parts, in order, on one connection. Each part
-// has its offset and the size of the whole, as fixed 64-bit numbers, before its bytes.
+// A reply that is too large for one frame is sent in parts, each after the receipt for the one
+// before. A part has its offset and the size of the whole, as fixed 64-bit numbers, before its
+// bytes.
 
 #include <cstddef>
 #include <optional>
@@ -20,9 +21,10 @@ BufferChain EncodeReplyPart(const Buffer& whole, std::size_t offset);
 
 class ReplyAssembler {
  public:
-  /// Nullopt: more parts follow. Error kConnectionClosed (unknown): a part is missing or damaged.
+  /// Nullopt: more parts follow. A repeated part is ignored. Error kConnectionClosed (unknown): a
+  /// part is missing or damaged.
   std::optional<Result<Buffer>> Add(std::string_view part);
-  std::size_t bytes() const { return received_.size(); }
+  std::size_t memory_bytes() const { return received_.capacity(); }
 
  private:
   std::string received_;

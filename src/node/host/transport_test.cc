@@ -299,13 +299,16 @@ TEST_F(TransportTest, RepliesLargerThanAFrameArriveWhole) {
   machines_[2].transport->OnCall(Method::kRedisCommand, [&](NodeId, std::string, Instant) {
     return Echo(&machines_[2], large);
   });
+  // Delayed frames bypass the check of the queue, and are dropped if they then find it full.
+  machines_[2].transport->SetFault(NodeId(1), {.delay = 1ms});
   EXPECT_TRUE(Await(Call(Method::kRedisCommand, "")).value_or("") == "echo " + large);
 }
 
 TEST(ReplyPartsTest, AMissingPartFailsTheReply) {
   const Buffer whole(std::string((2 * kReplyPartBytes) + 1, 'x'));
   ReplyAssembler assembler;
-  EXPECT_FALSE(assembler.Add(EncodeReplyPart(whole, 0).ToString()).has_value());
+  for (int repeats = 0; repeats < 2; ++repeats)
+    EXPECT_FALSE(assembler.Add(EncodeReplyPart(whole, 0).ToString()).has_value());
   const auto last = assembler.Add(EncodeReplyPart(whole, 2 * kReplyPartBytes).ToString());
   ASSERT_TRUE(last.has_value() && !last->has_value());
   EXPECT_EQ(last->error().outcome, Outcome::kUnknown);
