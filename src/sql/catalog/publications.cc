@@ -80,17 +80,27 @@ bool IsPublished(const Catalog& catalog, const TablePtr& table) {
   });
 }
 
+ActionSet ActionsOf(const catalog::Publication& publication) {
+  return (publication.inserts() ? kInsertActions : 0) |
+         (publication.updates() ? kUpdateActions : 0) |
+         (publication.deletes() ? kDeleteActions : 0);
+}
+
 ActionSet LoggedActionsOf(const Catalog& catalog, const TablePtr& table) {
   ActionSet logged = 0;
+  bool has_full = false;
+  bool has_filter = false;
   for (const Oid oid : PublicationsOf(catalog)) {
     const ObjectPtr object = catalog.FindObject(oid);
-    const catalog::Publication& takes = object->publication();
-    if (takes.inserts() && takes.updates() && takes.deletes()) continue;
-    if (!PublishedAs(catalog, *object, table)) continue;
-    logged |= (takes.inserts() ? kInsertActions : 0) | (takes.updates() ? kUpdateActions : 0) |
-              (takes.deletes() ? kDeleteActions : 0);
+    const std::optional<Published> as = PublishedAs(catalog, *object, table);
+    if (!as) continue;
+    has_filter = has_filter || (as->member && !as->member->publication_member().filter().empty());
+    const ActionSet actions = ActionsOf(object->publication());
+    has_full = has_full || actions == kAllActions;
+    if (actions != kAllActions) logged |= actions;
   }
-  return logged;
+  // A consumer of both kinds may then have another filter for each action.
+  return logged != 0 && has_full && has_filter ? kAllActions : logged;
 }
 
 ActionSet LoggedActionsOf(const Catalog& catalog, Oid oid) {

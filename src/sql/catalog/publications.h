@@ -30,6 +30,8 @@ bool IsPublished(const Catalog& catalog, const TablePtr& table);
 /// A set of the three kinds of row changes.
 using ActionSet = unsigned;
 inline constexpr ActionSet kInsertActions = 1, kUpdateActions = 2, kDeleteActions = 4;
+inline constexpr ActionSet kAllActions = kInsertActions | kUpdateActions | kDeleteActions;
+ActionSet ActionsOf(const catalog::Publication& publication);
 /// Those that go to the change log (change_log.h), because a publication of the table has them but
 /// not all three.
 ActionSet LoggedActionsOf(const Catalog& catalog, const TablePtr& table);

@@ -156,6 +156,9 @@ SqlResult<std::optional<SelectedTable>> TableSelection::Choose(const TablePtr& t
     }
     out.truncates = out.truncates || publication->truncates();
   }
+  const auto is_full = [](const auto& one) { return ActionsOf(*one.first) == kAllActions; };
+  const auto differs = [&out](const auto& one) { return one.filters != out.actions[0].filters; };
+  out.reads_log = std::ranges::none_of(all, is_full) || std::ranges::any_of(out.actions, differs);
   return out;
 }
 

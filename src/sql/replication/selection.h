@@ -1,6 +1,5 @@
 #pragma once
 
-#include <algorithm>
 #include <array>
 #include <map>
 #include <memory>
@@ -30,9 +29,10 @@ struct SelectedTable {
   };
   std::array<Action, kRowActions> actions{};
   bool truncates = false;
+  /// It is sent the change log's records, if there are any, instead of the net effect.
+  bool reads_log = false;
 
   const Action& of(RowAction action) const { return actions[static_cast<std::size_t>(action)]; }
-  bool has_all_actions() const { return std::ranges::all_of(actions, &Action::published); }
 };
 
 /// Which tables, columns and rows a consumer's publications select in one version of the catalog.

@@ -81,7 +81,7 @@ SqlStatus TransactionBuffer::AddLogRecord(LoggedTable table, std::string record,
   const TablePtr found = after_->Find(table.oid);
   if (found == nullptr) return {};
   COT_ASSIGN(const SelectedTable* const selected, selection.Find(found));
-  if (selected == nullptr || selected->has_all_actions()) return {};
+  if (selected == nullptr || !selected->reads_log) return {};
   logged_.insert(table.oid);
   // A truncation is sent first, so the changes before it are left out.
   if (selected->truncates && table.original_storage != OriginalStorageOf(found->stored)) return {};

@@ -221,10 +221,11 @@ def partial_publications_get_each_change(pair):
                  "CREATE TABLE bulk (id int PRIMARY KEY, n int)",
                  *(f"CREATE PUBLICATION {name} FOR TABLE a WHERE (id <> 5), p, bulk "
                    f"WITH (publish = '{actions}', publish_via_partition_root)" for name, actions in publications.items()),
+                 "CREATE PUBLICATION few FOR TABLE a WHERE (id < 3) WITH (publish = 'update, delete')",
                  "ALTER PUBLICATION changed ADD TABLE kid", "SELECT pg_create_logical_replication_slot('each', 'pgoutput')")
 
-    def compare(what, order=list):
-        for name in publications:
+    def compare(what, order=list, more=()):
+        for name in (*publications, *more):
             ours, theirs = (order(rows(one, "SELECT chr(get_byte(data, 0)), md5(substr(data, 6)) FROM pg_logical_slot_peek_binary_changes("
                                        "'each', NULL, NULL, 'proto_version', '1', 'publication_names', %s) "
                                        "WHERE substr(data, 1, 1) IN ('I', 'U', 'D')", name)) for one in (pair.ours, pair.theirs))
@@ -238,7 +239,7 @@ def partial_publications_get_each_change(pair):
         states = [state_of(one, text) for one in (pair.ours, pair.theirs)]
         claim(states[0] == states[1], "both run a drawn transaction alike", text, states)
         pair.prepare("COMMIT")
-    compare("drawn transactions")
+    compare("drawn transactions", more=["added,changed", "added,few"])
     pair.prepare("INSERT INTO bulk SELECT g, g FROM generate_series(1, 30000) g", "UPDATE bulk SET id = -id WHERE id <= 3000",
                  "DELETE FROM bulk WHERE n % 3 = 0", "BEGIN; INSERT INTO bulk VALUES (0, 0); DELETE FROM bulk; COMMIT")
     compare("large statements", sorted)
@@ -247,7 +248,20 @@ def partial_publications_get_each_change(pair):
     compare("new and truncated tables")
     wait_for("the change log is emptied", lambda: first_row_key(pair.demo)[2:6] != "\0\0\0\0")
 
-    pair.prepare("SELECT pg_drop_replication_slot('each')", f"DROP PUBLICATION {', '.join(publications)}", "DROP TABLE kid, a, p, bulk")
+    pair.prepare("SELECT pg_drop_replication_slot('each')", f"DROP PUBLICATION few, {', '.join(publications)}",
+                 "DROP TABLE kid, a, p, bulk")
+
+
+def a_full_publication_with_a_filter_joins_a_partial_one(pair):
+    await_version(pair.ours)
+    pair.prepare("CREATE TABLE mixed (id int PRIMARY KEY, n int)", "CREATE PUBLICATION whole FOR TABLE mixed WHERE (id < 3)",
+                 "CREATE PUBLICATION inserts FOR TABLE mixed WITH (publish = 'insert')",
+                 "SELECT pg_create_logical_replication_slot('mixed', 'pgoutput')",
+                 "INSERT INTO mixed VALUES (1), (7), (8); UPDATE mixed SET n = 2; DELETE FROM mixed WHERE id <> 8")
+    pair.compare("SELECT encode(substr(data, 1, 1) || substr(data, 6), 'hex') FROM pg_logical_slot_peek_binary_changes('mixed', NULL, NULL, "
+                 "'proto_version', '1', 'publication_names', 'whole,inserts') WHERE substr(data, 1, 1) IN ('I', 'U', 'D')")
+    pair.prepare("SELECT pg_drop_replication_slot('mixed')", "DROP PUBLICATION whole, inserts", "DROP TABLE mixed")
+    pair.claim_equal("each action has the filters of its publications")
 
 
 def the_change_log_is_complete_or_the_commit_fails(pair):
@@ -313,5 +327,6 @@ if __name__ == "__main__":
     run_beside_postgres()
     # a_subscriber_stays_equal leaves tables whose names partial_publications_get_each_change also uses.
     main(publications_are_defined_alike, changes_are_decoded_alike, partial_publications_get_each_change, a_subscriber_stays_equal,
+         a_full_publication_with_a_filter_joins_a_partial_one,
          only_published_changes_arrive, slots_have_one_reader_and_an_exact_snapshot, the_change_log_is_complete_or_the_commit_fails,
          cluster=Pair())
