@@ -94,7 +94,7 @@ Outgoing::Failure Outgoing::OldestFailure() const {
 void Outgoing::Push(Queue& queue, SealedBatch batch) {
   ready_memory_.Resize(ready_memory_.bytes() + batch.bytes);
   queue.ready.push_back(std::move(batch));
-  ++pushed_;
+  queue.pushed = ++pushed_;
 }
 
 void Outgoing::Pop(Queue& queue) {
@@ -148,14 +148,14 @@ Task<Status> Outgoing::Load(const std::string* destination, Queue* queue) {
   co_return Ok();
 }
 
-Task<Status> Outgoing::AwaitTopics() {
-  const std::uint64_t needed = pushed_;
+Task<Status> Outgoing::AwaitTopics(std::uint64_t needed) {
+  if (topics_read_for_ >= needed && topics_read_) co_return Ok();
   const runtime::Semaphore::Permit permit = co_await catalog_reads_.Acquire(1);
-  if (topics_known_for_ >= needed) co_return Ok();
+  if (topics_read_for_ >= needed) co_return topics_read_;
   const std::uint64_t pushed = pushed_;
-  COT_CO_TRY(co_await host_.streams->CatchUp(host_.world->Now() + kBatchLoadTimeout));
-  topics_known_for_ = pushed;
-  co_return Ok();
+  topics_read_ = co_await host_.streams->CatchUp(host_.world->Now() + kBatchLoadTimeout);
+  topics_read_for_ = pushed;
+  co_return topics_read_;
 }
 
 Task<Status> Outgoing::DeliverFirst(Queue* queue) {
@@ -163,7 +163,7 @@ Task<Status> Outgoing::DeliverFirst(Queue* queue) {
   SealedBatch& batch = queue->ready.front();
   // A deleted topic's partitions accept records for a while, even when a new topic has its name.
   if (!batch.batch.effects().empty() && batch.batch.effects(0).has_record())
-    COT_CO_TRY(co_await AwaitTopics());
+    COT_CO_TRY(co_await AwaitTopics(queue->pushed));
   if (COT_RELAY_MUTANT(kRebuildsBatch))
     batch.batch.set_producer(streams::RelayProducerOf(host_.world->random().Next()));
   COT_CO_ASSIGN(std::vector<effects::Undelivered> refused, co_await Deliver(&host_, &batch));

@@ -54,6 +54,7 @@ class Outgoing {
     bool must_load = false;         // others are stored beyond those
     std::uint64_t finished = 0;     // the number of the last one that is
     std::uint64_t newest = 0;       // no stored one has a higher number
+    std::uint64_t pushed = 0;       // `pushed_` after its last batch became ready
     Failure failure;
   };
 
@@ -62,8 +63,8 @@ class Outgoing {
   runtime::Task<Status> DeliverSome(const std::string* destination, Queue* queue);
   runtime::Task<Status> Load(const std::string* destination, Queue* queue);
   runtime::Task<Status> DeliverFirst(Queue* queue);
-  /// Returns when this node knows the topics as they were when the last batch became ready.
-  runtime::Task<Status> AwaitTopics();
+  /// Returns when this node knows the topics as they were when `pushed_` was `needed`.
+  runtime::Task<Status> AwaitTopics(std::uint64_t needed);
   void Push(Queue& queue, SealedBatch batch);
   void Pop(Queue& queue);
 
@@ -79,8 +80,9 @@ class Outgoing {
   runtime::Semaphore loads_;
   runtime::Semaphore retries_;  // the same for failing queues, which must not hold up the others
   std::uint64_t pushed_ = 0;    // how many batches have become ready
-  std::uint64_t topics_known_for_ = 0;  // `pushed_` before the last read of the stream catalog
-  runtime::Semaphore catalog_reads_;    // one read serves all queues that wait for it
+  std::uint64_t topics_read_for_ = 0;  // `pushed_` before the last read of the stream catalog
+  Status topics_read_ = Ok();          // the result of that read
+  runtime::Semaphore catalog_reads_;   // one read serves all queues that wait for it
   runtime::Notification forgotten_;
   runtime::Scope scope_;
 };
