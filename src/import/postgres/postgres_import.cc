@@ -54,7 +54,10 @@ class ImportAttempt {
     const PgStatus done = RunSteps();
     if (done || spec_.mode != Mode::kFollow) return done;
     // The run that takes over removes the slot and the state, which can fail any step of this one.
-    if (run_.has_state && !done.error().is_transient) state_.CheckOwner();
+    if (run_.has_state && !done.error().is_transient && !state_.was_taken_over()) {
+      state_.CheckOwner();
+      if (state_.was_taken_over()) ReportStep("note: " + done.error().message);
+    }
     if (!state_.was_taken_over()) return done;
     run_.result.outcome = "Another run has taken over the import.";
     return {};
