@@ -258,10 +258,11 @@ def a_full_publication_with_a_filter_joins_a_partial_one(pair):
                  "CREATE PUBLICATION inserts FOR TABLE mixed WITH (publish = 'insert')",
                  "SELECT pg_create_logical_replication_slot('mixed', 'pgoutput')",
                  "INSERT INTO mixed VALUES (1), (7), (8); UPDATE mixed SET n = 2; DELETE FROM mixed WHERE id <> 8")
-    pair.compare("SELECT encode(substr(data, 1, 1) || substr(data, 6), 'hex') FROM pg_logical_slot_peek_binary_changes('mixed', NULL, NULL, "
-                 "'proto_version', '1', 'publication_names', 'whole,inserts') WHERE substr(data, 1, 1) IN ('I', 'U', 'D')")
+    ours, theirs = (rows(one, "SELECT chr(get_byte(data, 0)), encode(substr(data, 6), 'hex') FROM pg_logical_slot_peek_binary_changes("
+                              "'mixed', NULL, NULL, 'proto_version', '1', 'publication_names', 'whole,inserts') "
+                              "WHERE substr(data, 1, 1) IN ('I', 'U', 'D')") for one in (pair.ours, pair.theirs))
+    claim(ours and ours == theirs, "each action has the filters of its publications", ours, theirs)
     pair.prepare("SELECT pg_drop_replication_slot('mixed')", "DROP PUBLICATION whole, inserts", "DROP TABLE mixed")
-    pair.claim_equal("each action has the filters of its publications")
 
 
 def the_change_log_is_complete_or_the_commit_fails(pair):
