@@ -2,6 +2,8 @@
 
 #include <fmt/format.h>
 
+#include <tuple>
+
 #include "base/text.h"
 
 namespace coterie::cli::postgres {
@@ -94,7 +96,7 @@ PgStatus ImportState::Begin() {
 }
 
 void ImportState::CheckOwner() {
-  if (target_.Execute("ROLLBACK") && Begin()) (void)target_.Execute("ROLLBACK");
+  if (target_.Execute("ROLLBACK") && Begin()) std::ignore = target_.Execute("ROLLBACK");
 }
 
 PgStatus ImportState::CommitCopy(const SourceTable& table, std::uint64_t snapshot_lsn) {

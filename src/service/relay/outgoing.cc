@@ -7,6 +7,7 @@
 
 #include "base/knob.h"
 #include "model/streams/relay_producer.h"
+#include "node/kind/streams.h"
 #include "node/route/directory.h"
 #include "runtime/memory_budget.h"
 #include "service/relay/delivery.h"
