@@ -37,6 +37,11 @@ bool CarriesClientRequest(Method method) {
          method == Method::kTables;
 }
 
+BufferChain EncodeUnsentReply(std::uint64_t call) {
+  return EncodePeerError(
+      call, {ErrorCode::kOverloaded, Outcome::kUnknown, "the other node could not send its reply"});
+}
+
 }  // namespace
 
 struct PeerEndpoint::PartialReply {
@@ -314,9 +319,7 @@ runtime::Task<void> PeerEndpoint::ReplyInParts(const IncomingCall* call, Buffer 
         if (received) break;
       }
       if (world_.Now() >= give_up) {
-        const Error why{ErrorCode::kOverloaded, Outcome::kUnknown,
-                        "the other node could not send its reply"};
-        TryReply(call->from, EncodePeerError(call->id, why));
+        TryReply(call->from, EncodeUnsentReply(call->id));
         co_return;
       }
       co_await runtime::Sleep(world_.executor(), backoff.Next());
@@ -365,8 +368,7 @@ runtime::Task<void> PeerEndpoint::ServeWith(IncomingCall call, Handler* handler)
   for (bool replaced = false; connected(call.from) && world_.Now() < call.deadline;) {
     co_await runtime::Sleep(world_.executor(), backoff.Next());
     if (world_.Now() >= give_up && !std::exchange(replaced, true)) {
-      reply = EncodePeerError(call.id, {ErrorCode::kOverloaded, Outcome::kUnknown,
-                                        "the other node could not send its reply"});
+      reply = EncodeUnsentReply(call.id);
       waiting.Resize(0);
     }
     if (TryReply(call.from, reply)) co_return;

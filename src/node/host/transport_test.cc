@@ -9,7 +9,6 @@
 #include "net/frame.h"
 #include "node/host/bulk_connection.h"
 #include "node/host/reply_parts.h"
-
 #include "runtime/sim/simulation.h"
 
 namespace coterie::node {
