@@ -87,6 +87,11 @@ ActionSet ActionsOf(const catalog::Publication& publication) {
 }
 
 ActionSet LoggedActionsOf(const Catalog& catalog, const TablePtr& table) {
+  // Every write asks, and most databases have only full publications.
+  const auto is_full = [&catalog](Oid oid) {
+    return ActionsOf(catalog.FindObject(oid)->publication()) == kAllActions;
+  };
+  if (std::ranges::all_of(PublicationsOf(catalog), is_full)) return 0;
   ActionSet logged = 0;
   bool has_full = false;
   bool has_filter = false;
