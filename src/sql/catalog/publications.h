@@ -33,7 +33,7 @@ inline constexpr ActionSet kInsertActions = 1, kUpdateActions = 2, kDeleteAction
 inline constexpr ActionSet kAllActions = kInsertActions | kUpdateActions | kDeleteActions;
 ActionSet ActionsOf(const catalog::Publication& publication);
 /// Those that go to the change log (change_log.h), because a publication of the table has them but
-/// not all three.
+/// not all three. All go there if the table also has a full publication, and any has a row filter.
 ActionSet LoggedActionsOf(const Catalog& catalog, const TablePtr& table);
 /// None if the catalog has no such table.
 ActionSet LoggedActionsOf(const Catalog& catalog, Oid oid);
