@@ -214,7 +214,7 @@ def transactions(name):
             break
         found.append(int(message.value()))
     reader.close()
-    assert found == list(range(count)), f"{len(found)} arrived, {len(set(found))} different"
+    assert found == list(range(count)), f"{len(found)} arrived; missing: {sorted(set(range(count)) - set(found))}"
     say(f"ok {name} {count} records")
 
 

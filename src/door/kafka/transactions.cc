@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "node/kind/stream_admin.h"
+#include "resilience/backoff.h"
 #include "runtime/sync.h"
 
 namespace coterie::door::kafka {
@@ -27,11 +28,23 @@ KafkaError Check(const Transaction& transaction, node::Streams::Producer produce
 
 /// The response when the previous transaction could not be finished. Only the coordinator can do
 /// that, and after kConcurrentTransactions a producer retries on the same node.
-KafkaError UnfinishedError(node::Streams& streams, NodeId self, const std::string& id) {
-  return streams.PlaceOfGroup(RowOfTransaction(id)).leader == self
-             ? KafkaError::kConcurrentTransactions
-             : KafkaError::kNotCoordinator;
+KafkaError UnfinishedError(bool coordinates) {
+  return coordinates ? KafkaError::kConcurrentTransactions : KafkaError::kNotCoordinator;
 }
+
+/// Keeps an ID in a set until it is destroyed, so also if its task is cancelled.
+class Membership {
+ public:
+  Membership(std::set<std::string>& set, const std::string& id)
+      : set_(set), member_(set.insert(id).first) {}
+  Membership(const Membership&) = delete;
+  Membership& operator=(const Membership&) = delete;
+  ~Membership() { set_.erase(member_); }
+
+ private:
+  std::set<std::string>& set_;
+  std::set<std::string>::iterator member_;
+};
 
 struct Ending {
   explicit Ending(runtime::Executor& executor) : all(executor) {}
@@ -78,9 +91,12 @@ Task<Transactions::Answer<Transactions::Row>> Transactions::Read(std::string id,
   co_return row;
 }
 
+bool Transactions::Coordinates(const std::string& id) const {
+  return streams_.PlaceOfGroup(RowOfTransaction(id)).leader == self_;
+}
+
 Task<KafkaError> Transactions::Write(Row* row, Instant deadline) {
-  if (streams_.PlaceOfGroup(RowOfTransaction(row->id)).leader != self_)
-    co_return KafkaError::kNotCoordinator;
+  if (!Coordinates(row->id)) co_return KafkaError::kNotCoordinator;
   const auto version = co_await streams_.WriteGroup(
       RowOfTransaction(row->id), {row->version, row->transaction.Encode()}, deadline);
   if (version) {
@@ -107,12 +123,37 @@ Task<KafkaError> Transactions::EndOnPartitions(const Row* row, Instant deadline)
   co_return ending.error;
 }
 
+// If two ran at once, the slower could commit its positions after those of the next transaction.
 Task<KafkaError> Transactions::Finish(Row* row, Instant deadline) {
+  if (finishing_.contains(row->id)) co_return KafkaError::kConcurrentTransactions;
+  const Membership finishing(finishing_, row->id);
+  const KafkaError error = co_await FinishOnce(row, deadline);
+  if (error != KafkaError::kNone && !retrying_.contains(row->id))
+    scope_.Spawn(RetryFinish(row->id));
+  co_return error;
+}
+
+// Consumers of committed records wait meanwhile, and the producer may never send another request.
+Task<void> Transactions::RetryFinish(std::string id) {
+  const Membership retrying(retrying_, id);
+  resilience::Backoff backoff(resilience::kPeerRetry);
+  for (const Instant until = world_.Now() + kSweep; world_.Now() < until;) {
+    co_await runtime::Sleep(world_.executor(), backoff.Next());
+    const Instant deadline = world_.Now() + kSweepPatience;
+    auto row = co_await Read(id, deadline);
+    if (!row) continue;
+    if (!row->transaction.decided()) break;
+    const KafkaError error = co_await Finish(&*row, deadline);
+    if (error == KafkaError::kNone) break;
+  }
+}
+
+Task<KafkaError> Transactions::FinishOnce(Row* row, Instant deadline) {
   Transaction& transaction = row->transaction;
   KafkaError error = co_await EndOnPartitions(row, deadline);
   for (const std::string& group : transaction.groups) {
     if (error != KafkaError::kNone) break;
-    error = co_await Release(group, transaction.producer, transaction.commits(), deadline);
+    error = co_await Release(group, row, deadline);
   }
   if (error != KafkaError::kNone) co_return error;
   transaction.state = transaction.commits() ? State::kCommitted : State::kAborted;
@@ -148,11 +189,11 @@ Task<Transactions::Answer<Transactions::Producer>> Transactions::Begin(std::stri
   transaction.replaced = before.epoch;
   KafkaError error = KafkaError::kNone;
   if (transaction.decided()) error = co_await Finish(&*row, deadline);
-  if (error != KafkaError::kNone) co_return std::unexpected(UnfinishedError(streams_, self_, id));
+  if (error != KafkaError::kNone) co_return std::unexpected(UnfinishedError(Coordinates(id)));
   const auto producer = co_await streams_.NewProducer(id, deadline);
   if (!producer) co_return std::unexpected(CoordinatorErrorOf(producer.error()));
   if (transaction.state == State::kOngoing) error = co_await Abort(&*row, *producer, deadline);
-  if (error != KafkaError::kNone) co_return std::unexpected(UnfinishedError(streams_, self_, id));
+  if (error != KafkaError::kNone) co_return std::unexpected(UnfinishedError(Coordinates(id)));
   transaction = {.producer = *producer,
                  .replaced = before.epoch,
                  .timeout_ms = timeout_ms,
@@ -172,7 +213,7 @@ Task<KafkaError> Transactions::Add(std::string id, Producer producer,
   KafkaError error = Check(transaction, producer);
   if (error != KafkaError::kNone) co_return error;
   if (transaction.decided()) error = co_await Finish(&*row, deadline);
-  if (error != KafkaError::kNone) co_return UnfinishedError(streams_, self_, id);
+  if (error != KafkaError::kNone) co_return UnfinishedError(Coordinates(id));
   const std::size_t before = transaction.partitions.size() + transaction.groups.size();
   transaction.partitions.merge(partitions);
   transaction.groups.merge(groups);
@@ -206,7 +247,11 @@ Task<KafkaError> Transactions::End(std::string id, Producer producer, Verdict ve
   } else if (transaction.commits() != commit && verdict != Verdict::kAbortUncommitted) {
     co_return KafkaError::kInvalidTxnState;
   }
-  if (transaction.decided()) co_await Finish(&*row, deadline);  // or somebody does later
+  if (transaction.decided()) {
+    const KafkaError unfinished = co_await Finish(&*row, deadline);
+    // The next coordinator would find it only in its sweep, unless the producer asks it.
+    if (unfinished != KafkaError::kNone && !Coordinates(id)) co_return KafkaError::kNotCoordinator;
+  }
   // Its retry may have been faster, and the next transaction be under way.
   const auto last = connections_.find(id);
   if (last != connections_.end() && last->second <= connection) connections_.erase(last);
@@ -246,8 +291,8 @@ Task<KafkaError> Transactions::Keep(std::string group, Producer producer,
 
 /// First the positions, then the row that says that they are undecided: nobody who heeds that
 /// commits in between, so doing both again changes nothing.
-Task<KafkaError> Transactions::Release(std::string group, Producer producer, bool commit,
-                                       Instant deadline) {
+Task<KafkaError> Transactions::Release(std::string group, const Row* decided, Instant deadline) {
+  const Producer producer = decided->transaction.producer;
   const std::string name = RowOfPositions(group);
   for (int tries = 0; tries < kTries; ++tries) {
     const auto row = co_await streams_.ReadGroup(name, deadline);
@@ -256,7 +301,12 @@ Task<KafkaError> Transactions::Release(std::string group, Producer producer, boo
     if (!open) co_return KafkaError::kCoordinatorNotAvailable;
     const auto kept = open->find(producer.id);
     if (kept == open->end()) co_return KafkaError::kNone;
-    if (commit && kept->second.first == producer.epoch) {
+    // If the decision was carried out meanwhile, these are the positions of the next transaction.
+    const auto current = co_await Read(decided->id, deadline);
+    if (!current) co_return current.error();
+    if (current->version != decided->version) co_return KafkaError::kConcurrentTransactions;
+    if (!Coordinates(decided->id)) co_return KafkaError::kNotCoordinator;
+    if (decided->transaction.commits() && kept->second.first == producer.epoch) {
       const Status committed =
           co_await streams_.CommitPositions(group, std::move(kept->second.second), deadline);
       if (!committed) co_return CoordinatorErrorOf(committed.error());

@@ -76,11 +76,14 @@ class Transactions {
   };
   runtime::Task<Answer<Row>> Read(std::string id, Instant deadline);
   runtime::Task<KafkaError> Write(Row* row, Instant deadline);
+  bool Coordinates(const std::string& id) const;
+  /// One call at a time for each ID. If it fails, it is retried in the background.
   runtime::Task<KafkaError> Finish(Row* row, Instant deadline);
+  runtime::Task<KafkaError> FinishOnce(Row* row, Instant deadline);
+  runtime::Task<void> RetryFinish(std::string id);
   runtime::Task<KafkaError> EndOnPartitions(const Row* row, Instant deadline);
   runtime::Task<KafkaError> Abort(Row* row, Producer by, Instant deadline);
-  runtime::Task<KafkaError> Release(std::string group, Producer producer, bool commit,
-                                    Instant deadline);
+  runtime::Task<KafkaError> Release(std::string group, const Row* decided, Instant deadline);
   runtime::Task<Result<runtime::JobStep>> Sweep();
   runtime::Task<void> SweepOne(std::string id);
   std::int64_t NowMs() { return world_.DateNow().latest_ns / 1'000'000; }
@@ -90,6 +93,8 @@ class Transactions {
   const NodeId self_;
   const node::ReactorShare share_;
   std::map<std::string, std::uint64_t, std::less<>> connections_;  // of who was added to last
+  std::set<std::string> finishing_;                                // IDs for which Finish runs
+  std::set<std::string> retrying_;                                 // IDs for which RetryFinish runs
   std::deque<std::string> unswept_;  // transactional IDs, of the pass under way
   runtime::Scope scope_;             // last
 };

@@ -58,6 +58,24 @@ class TransactionsTest : public DoorTest {
     request.isolation_level = 1;
     return ValuesOf(client.Ask(11, request));
   }
+  static void AddPosition(KafkaClient& client, const InitProducerIdResponse& producer,
+                          std::int64_t offset) {
+    const AddOffsetsToTxnRequest add{"x", producer.producer_id, producer.producer_epoch, "g"};
+    EXPECT_EQ(client.Ask(3, add)->error_code, 0);
+    TxnOffsetCommitRequest request{.transactional_id = "x",
+                                   .group_id = "g",
+                                   .producer_id = producer.producer_id,
+                                   .producer_epoch = producer.producer_epoch};
+    request.topics.push_back({"t", {{.partition_index = 0, .committed_offset = offset}}});
+    EXPECT_EQ(client.Ask(3, request)->topics.at(0).partitions.at(0).error_code, 0);
+  }
+  /// The negative error code if there is one.
+  static std::int64_t StablePosition(KafkaClient& client) {
+    OffsetFetchRequest request{.group_id = "g", .require_stable = true};
+    request.topics.emplace().push_back({"t", {0}});
+    const auto partition = client.Ask(7, request)->topics.at(0).partitions.at(0);
+    return partition.error_code != 0 ? -partition.error_code : partition.committed_offset;
+  }
 };
 
 TEST_F(TransactionsTest, RecordsAppearWithTheCommit) {
@@ -107,12 +125,7 @@ TEST_F(TransactionsTest, ALateEndEndsNothing) {
 TEST_F(TransactionsTest, PositionsGoWithIt) {
   KafkaClient client = Connect();
   const auto producer = Begin(client);
-  const auto position = [&] {
-    OffsetFetchRequest request{.group_id = "g", .require_stable = true};
-    request.topics.emplace().push_back({"t", {0}});
-    const auto partition = client.Ask(7, request)->topics.at(0).partitions.at(0);
-    return partition.error_code != 0 ? -partition.error_code : partition.committed_offset;
-  };
+  const auto position = [&] { return StablePosition(client); };
   const auto commit = [&](std::int64_t offset) {
     TxnOffsetCommitRequest request{.transactional_id = "x",
                                    .group_id = "g",
@@ -142,13 +155,7 @@ TEST_F(TransactionsTest, PositionsGoWithIt) {
 TEST_F(TransactionsTest, NoOldPositionIsToldWhileItEnds) {
   KafkaClient client = Connect(), reader = Connect();
   const auto producer = Begin(client);
-  client.Ask(3, AddOffsetsToTxnRequest{"x", producer.producer_id, producer.producer_epoch, "g"});
-  TxnOffsetCommitRequest commit{.transactional_id = "x",
-                                .group_id = "g",
-                                .producer_id = producer.producer_id,
-                                .producer_epoch = producer.producer_epoch};
-  commit.topics.push_back({"t", {{.partition_index = 0, .committed_offset = 5}}});
-  client.Ask(3, commit);
+  AddPosition(client, producer, 5);
   OffsetFetchRequest request{.group_id = "g", .require_stable = true};
   request.topics.emplace().push_back({"t", {0}});
   const auto told = [](const OffsetFetchResponse& response) {
@@ -263,6 +270,54 @@ TEST_F(TransactionsTest, OthersFinish) {
   EXPECT_EQ(streams.ended.size(), 2u);
   EXPECT_FALSE(streams.ended.back().second);
   EXPECT_EQ(End(next, producer, true), "PRODUCER_FENCED");
+}
+
+TEST_F(TransactionsTest, AFailedMarkerIsSentAgainLongBeforeTheSweep) {
+  KafkaClient client = Connect();
+  const auto producer = Begin(client);
+  Add(client, producer);
+  Write(client, producer, "a");
+  AddPosition(client, producer, 5);
+  streams.markers_fail = 3;
+  EXPECT_EQ(End(client, producer, true), "NONE");
+  client.Run(1s);
+  EXPECT_EQ(ReadCommitted(client), "a ");
+  EXPECT_EQ(StablePosition(client), 5);
+}
+
+TEST_F(TransactionsTest, ASlowEndLeavesThePositionsOfTheNextTransactionAlone) {
+  KafkaClient first = Connect(), second = Connect();
+  const auto producer = Begin(first);
+  Add(first, producer);
+  AddPosition(first, producer, 5);
+  streams.marker_takes = 2s;
+  first.Tell(3, EndTxnRequest{"x", producer.producer_id, producer.producer_epoch, true});
+  first.Run(100ms);
+  EXPECT_EQ(Add(second, producer), "CONCURRENT_TRANSACTIONS");
+  // Another coordinator completes it, and the next transaction begins.
+  Transaction next = *Transaction::Decode(streams.rows().at(RowOfTransaction("x")).value);
+  next.state = Transaction::State::kOngoing;
+  runtime::Scope scope;
+  scope.Spawn(Store(&streams, next));
+  second.Run(10ms);
+  AddPosition(second, producer, 9);
+  second.Run(3s);
+  EXPECT_EQ(StablePosition(second), -Code(KafkaError::kUnstableOffsetCommit));
+  EXPECT_EQ(End(second, producer, false), "NONE");
+  EXPECT_EQ(StablePosition(second), -1);
+}
+
+TEST_F(TransactionsTest, ACoordinatorThatIsReplacedBeforeItHasFinishedSendsTheProducerOn) {
+  KafkaClient client = Connect();
+  const auto producer = Begin(client);
+  Add(client, producer);
+  AddPosition(client, producer, 5);
+  streams.marker_takes = 1s;
+  client.Tell(3, EndTxnRequest{"x", producer.producer_id, producer.producer_epoch, true});
+  client.Run(100ms);
+  streams.SetPlace({NodeId(2), Term(4), {NodeId(1), NodeId(2)}});
+  client.Run(2s);
+  EXPECT_EQ(client.Take<EndTxnRequest>(3)->error_code, Code(KafkaError::kNotCoordinator));
 }
 
 TEST_F(TransactionsTest, AFormerCoordinatorSendsTheProducerOn) {

@@ -35,6 +35,8 @@ class MemoryStreams final : public node::Streams {
   std::deque<ErrorCode> refuses;  ///< what the next appends answer, each when it has taken its time
   bool rows_time_out = false;     ///< ReadGroup alone fails
   Duration takes = 1ms;           ///< an append, or a change of a group
+  int markers_fail = 0;           ///< so many of the next calls of EndTransaction
+  Duration marker_takes{};        ///< the next call of EndTransaction
   int faster = 0;                 ///< others that write a row first, so many times
   std::vector<std::pair<std::string, bool>> ended;  ///< transactions: where, and how
   std::set<std::uint64_t> decisions{};              ///< by which they did
@@ -202,7 +204,10 @@ class MemoryStreams final : public node::Streams {
   }
   Task<Status> EndTransaction(node::StreamPartition name, Producer producer, Decision decision,
                               Instant) override {
+    if (const Duration delay = std::exchange(marker_takes, {}); delay > Duration())
+      co_await runtime::Sleep(world_.executor(), delay);
     if (fails) co_return std::unexpected(*fails);
+    if (markers_fail > 0 && markers_fail-- > 0) co_return FailUnknown(ErrorCode::kLeaderChanged);
     Partition* const partition = PartitionOf(name);
     if (partition == nullptr) co_return Fail(ErrorCode::kNoStream, name.stream);
     partition->open.erase(producer.id);
