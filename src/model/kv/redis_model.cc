@@ -1,5 +1,6 @@
 #include "model/kv/redis_model.h"
 
+#include <algorithm>
 #include <utility>
 
 #include "base/coding.h"
@@ -114,6 +115,11 @@ void UseResidentFormat(Store& store) { RangeReader::StateOf(store).resident_form
 bool HasResidentFormat(const Store& store) { return RangeReader::StateOf(store).resident_format; }
 bool KeepsHistory(const Store& store) { return RangeReader::StateOf(store).keeps_history(); }
 std::uint64_t AppliedPuts(const Store& store) { return RangeReader::StateOf(store).applied_puts; }
+
+Revision SettingsRevision(const Store& store) {
+  const StoreState& state = RangeReader::StateOf(store);
+  return std::min(std::max(state.settings_revision, state.loaded_revision), state.meta.revision);
+}
 
 const RecordTotals* TotalsOf(const Store& store) {
   const RedisMeta& redis = RangeReader::StateOf(store).redis;

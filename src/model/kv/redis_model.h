@@ -59,6 +59,8 @@ class RecordTotals {
 const RecordTotals* TotalsOf(const Store& store);
 /// Puts that this replica has applied since it was opened, in either model.
 std::uint64_t AppliedPuts(const Store& store);
+/// No setting of Redis has changed after this revision, in either model.
+Revision SettingsRevision(const Store& store);
 
 /// Whether old revisions and their events are stored, as they always are in the etcd model.
 bool KeepsHistory(const Store& store);

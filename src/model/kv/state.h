@@ -89,6 +89,7 @@ struct StoreState {
   static constexpr std::uint64_t kRecentPuts = 64;
   std::uint64_t written_bytes = 0;
   std::uint64_t applied_puts = 0;
+  Revision settings_revision = 0;  ///< see SettingsRevision
   ImportState import;
   bool frozen = false;  ///< `import` is running, but has not erased the store (erasing_import.h)
   std::optional<Unfinished> unfinished;

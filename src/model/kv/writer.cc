@@ -6,6 +6,7 @@
 #include "base/assert.h"
 #include "base/coding.h"
 #include "model/kv/event_reader.h"
+#include "model/redis/commands/layout.h"
 
 namespace coterie::kv {
 
@@ -109,6 +110,8 @@ void Writer::Record(std::string_view key, const Head& old, const Head& head,
   }
   ++changes_;
   ++changed_;
+  static const std::string settings = redis::ordered::SettingRecord("");
+  if (key.starts_with(settings)) state_.settings_revision = head.mod;
   const std::size_t bytes = key.size() + value.size();
   state_.written_bytes += bytes;
   if (head.live())
@@ -161,7 +164,7 @@ void Writer::RestartHistory(Revision revision) {
   COT_ASSERT(changes_ == 0);
   resumed_at_ = state_.meta.revision;
   state_.meta.revision = std::max(state_.meta.revision, revision);
-  state_.meta.compacted = state_.meta.revision;
+  state_.meta.compacted = state_.settings_revision = state_.meta.revision;
   state_.cache.Clear();
   ReplaceTable(state_, state_.meta.revision, /*none_stored=*/false);
   state_.pages.Clear();

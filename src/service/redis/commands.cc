@@ -383,7 +383,6 @@ Task<std::string> OrderedCommands::State::RunOnRaft(Context context, OwnedWords 
     reply = co_await jobs_here.Read(std::move(job));
     reads.Note();
   }
-  if (id == CommandId::kConfig) jobs_here.ForgetSettings();
   co_return reply;
 }
 

@@ -155,6 +155,14 @@ TEST_F(OrderedEvents, AreToldByTheirNames) {
   EXPECT_EQ(Events("SET a 1"), "");
 }
 
+TEST_F(OrderedEvents, FollowASettingOfAnotherNodeAtOnce) {
+  EXPECT_EQ(Events("SET a 1"), "");
+  Expect("CONFIG SET notify-keyspace-events KEA -> OK");
+  EXPECT_EQ(Events("SET a 1"), "set a; ");
+  Expect("CONFIG SET notify-keyspace-events '' -> OK");
+  EXPECT_EQ(Events("SET a 1"), "");
+}
+
 // One that lost against another writer and is run again is told once.
 TEST_F(OrderedEvents, AreToldOnceItHappened) {
   Events("CONFIG SET notify-keyspace-events KEA");

@@ -78,7 +78,7 @@ bool RaftJobs::ServeLog(ShardId log, std::uint64_t map_version) {
   counts_.Clear();
   writers_.clear();
   cache().Reset();
-  ForgetSettings();
+  events_until_ = {};
   return true;
 }
 
@@ -97,7 +97,10 @@ View::Surroundings RaftJobs::surroundings() {
 
 EventClasses RaftJobs::Events() {
   node::KvKeyspace* keyspace = keyspace_();
-  if (keyspace == nullptr || world_.Now() < events_until_) return events_;
+  if (keyspace == nullptr) return events_;
+  const bool changed = kv::SettingsRevision(keyspace->store()) > events_revision_;
+  if (!changed && world_.Now() < events_until_) return events_;
+  events_revision_ = keyspace->store().revision();
   events_until_ = world_.Now() + kSettingsKept;
   events_ = 0;
   // What cannot be read will not be written either.

@@ -238,8 +238,8 @@ class RaftJobs {
   runtime::Task<std::string> Follow(std::int64_t since, Instant until, Instant deadline);
   /// The client of this node whose commands alone made that revision, lately; 0: not known.
   std::uint64_t WriterOf(std::int64_t revision) const;
-  /// A setting of the keyspace was changed here; elsewhere that is known within kSettingsKept.
-  void ForgetSettings() { events_until_ = {}; }
+  /// Settings are read when they change, and this often besides: the store may be replaced, and the
+  /// conversion of its keys may end.
   static constexpr Duration kSettingsKept = 100ms;
   /// One step of the job that removes expired keys while this node leads.
   runtime::Task<Result<runtime::JobStep>> ExpireSome();
@@ -451,6 +451,7 @@ class RaftJobs {
   Instant defer_removals_from_{};
   EventClasses events_ = 0;
   Instant events_until_{};                         // then they are read anew
+  kv::Revision events_revision_ = 0;               // at which they were read
   Instant followed_until_{};                       // by who asks for writers
   std::map<std::int64_t, std::uint64_t> writers_;  // by revision
   node::LogReads reads_;

@@ -69,8 +69,6 @@ class CacheState {
   std::uint64_t used_bytes = 0;
   /// used_bytes is over the limit, and eviction cannot change that.
   bool out_of_memory = false;
-  /// Set by CONFIG SET, for the owner to read the settings again.
-  bool settings_written = false;
 
  private:
   enum class Event : std::uint8_t {

@@ -84,7 +84,6 @@ void SetSettings(const Call& call) {
   for (auto& [record, stored] : records) {
     stored ? kv.Put(record, std::move(*stored)) : kv.Erase(record);
   }
-  if (call.view.cache() != nullptr) call.view.cache()->settings_written = true;
   call.reply.Ok();
 }
 

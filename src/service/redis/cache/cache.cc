@@ -67,10 +67,13 @@ void Cache::Reset() {
   sweep_ = std::make_shared<Sweep>();
 }
 
+bool Cache::SettingsChanged(const kv::Store& store) const {
+  return kv::SettingsRevision(store) > settings_revision_;
+}
+
 void Cache::ReadSettings(const kv::Store& store) {
   const Instant now = world_.Now();
-  if (std::exchange(state_.settings_written, false)) settings_unsure_until_ = now + 1s;
-  if (now < settings_until_ && now >= settings_unsure_until_) return;
+  if (now < settings_until_ && !SettingsChanged(store)) return;
   settings_until_ = now + RaftJobs::kSettingsKept;
   table_memory_.Resize(state_.accesses.bytes());
   if (store.revision() == settings_revision_) return;
@@ -142,8 +145,9 @@ bool Cache::CanFreeMemory() const {
 }
 
 bool Cache::IsBehind() {
-  if (limit_ == 0 && !state_.settings_written && world_.Now() >= settings_unsure_until_) {
-    return false;
+  if (limit_ == 0) {
+    node::KvKeyspace* const keyspace = jobs_.keyspace_();
+    if (keyspace == nullptr || !SettingsChanged(keyspace->store())) return false;
   }
   if (COT_CACHE_MUTANT(kNoBackpressure)) return false;
   return Refresh() != nullptr && excess_ > tolerated_ && CanFreeMemory();

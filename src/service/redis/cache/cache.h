@@ -63,6 +63,7 @@ class Cache {
   /// Appends up to about `max` records.
   runtime::Task<Status> ReadPage(RecordCursor* cursor, std::size_t max,
                                  std::vector<ListedRecord>* records);
+  bool SettingsChanged(const kv::Store& store) const;
   void ReadSettings(const kv::Store& store);
   void Measure(const kv::Store& store);
   bool CanFreeMemory() const;
@@ -102,8 +103,7 @@ class Cache {
   runtime::World& world_;
   CacheState state_;
   runtime::MemoryCharge table_memory_;
-  Instant settings_until_ = Instant::min();         // then they are read again
-  Instant settings_unsure_until_ = Instant::min();  // CONFIG SET may be on its way to the log
+  Instant settings_until_ = Instant::min();  // then they are read again
   kv::Revision settings_revision_ = 0;
   bool converted_ = false;
 

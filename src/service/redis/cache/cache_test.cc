@@ -103,6 +103,20 @@ class RedisCache : public OrderedTest {
   const std::string value = std::string(100, 'v');
 };
 
+// A new leader has not run the CONFIG SET itself.
+TEST_F(RedisCache, ALimitOfAnotherNodeHoldsAtOnce) {
+  const auto set_limit = [this](const char* bytes) {
+    Commit([=](ordered::Objects& objects) {
+      objects.kv().Put(ordered::SettingRecord("maxmemory"), bytes);
+    });
+  };
+  EXPECT_EQ(Do("SET a 1"), "OK");
+  set_limit("1");
+  EXPECT_EQ(Do("SET a 2"), kOom);
+  set_limit("1000000");
+  EXPECT_EQ(Do("SET a 3"), "OK");
+}
+
 TEST_F(RedisCache, SettingsAreCheckedAndSetTogether) {
   Expect(R"(
     CONFIG GET maxmemory maxmemory-policy -> ["maxmemory" "0" "maxmemory-policy" "noeviction"]
