@@ -2,6 +2,7 @@
 
 import functools
 import io
+import itertools
 import os
 import struct
 import time
@@ -104,14 +105,15 @@ class InflatingProduce(Greedy):
     name = "batches that inflate to 30 MB"
 
     def prepare(self, node):
-        broker = create(node, "greedy-gzip", WIDE, retention_bytes=1 << 20)
-        led = [one["partition_index"] for one in broker.metadata("greedy-gzip")["partitions"]]
+        create(node, "greedy-gzip", WIDE, retention_bytes=1 << 20)
         compressed = records(bytes(30_000_000), codec="gzip")
-        data = [{"name": "greedy-gzip", "partition_data": [{"index": n, "records": compressed} for n in sorted(led)[:3]]}]
-        self.request = frame("Produce", 7, acks=-1, timeout_ms=60_000, topic_data=data)
+        # The node may lead none of any three partitions, so the requests go round all of them.
+        parts = ([{"index": (first + n) % WIDE, "records": compressed} for n in range(3)] for first in range(0, WIDE, 3))
+        topics = ([{"name": "greedy-gzip", "partition_data": three}] for three in parts)
+        self.requests = itertools.cycle([frame("Produce", 7, acks=-1, timeout_ms=60_000, topic_data=data) for data in topics])
 
     def run(self, node, _number, _stop):
-        return stored(exchange(node, "Produce", 7, self.request))
+        return stored(exchange(node, "Produce", 7, next(self.requests)))
 
 
 class LargeFetch(Greedy):
