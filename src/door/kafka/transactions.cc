@@ -1,6 +1,7 @@
 #include "door/kafka/transactions.h"
 
 #include <algorithm>
+#include <cstddef>
 #include <utility>
 
 #include "node/kind/stream_admin.h"
@@ -30,6 +31,29 @@ KafkaError Check(const Transaction& transaction, node::Streams::Producer produce
 /// that, and after kConcurrentTransactions a producer retries on the same node.
 KafkaError UnfinishedError(bool coordinates) {
   return coordinates ? KafkaError::kConcurrentTransactions : KafkaError::kNotCoordinator;
+}
+
+/// Tells a topic from earlier ones of its name. A pending offset has no time of commit yet, and
+/// holds this in `committed_ms`. Earlier releases store 0 there, and ignore it.
+std::int64_t IncarnationOf(const node::StreamInfo& topic) {
+  std::uint64_t folded = 0;
+  for (std::size_t i = 0; i < topic.id.size(); ++i)
+    folded ^= std::uint64_t{topic.id.at(i)} << (8 * (i % 8));
+  return static_cast<std::int64_t>(folded);
+}
+
+/// As in Kafka, deleting a topic also deletes the offsets that transactions have pending for it.
+Task<Status> DropDeletedTopics(node::Streams* streams, node::Streams::Positions* pending,
+                               Instant deadline) {
+  const auto deleted = [streams](const auto& one) {
+    const node::StreamInfo* const topic = streams->Find(one.first.stream);
+    const std::int64_t incarnation = one.second.committed_ms;
+    return topic == nullptr || (incarnation != 0 && incarnation != IncarnationOf(*topic));
+  };
+  if (std::ranges::none_of(*pending, deleted)) co_return Ok();
+  COT_CO_TRY(co_await streams->CatchUp(deadline));  // this node may not know a new topic yet
+  std::erase_if(*pending, deleted);
+  co_return Ok();
 }
 
 /// Keeps an ID in a set until it is destroyed, so also if its task is cancelled.
@@ -144,7 +168,8 @@ Task<void> Transactions::RetryFinish(std::string id) {
     if (!row) continue;
     if (!row->transaction.decided()) break;
     const KafkaError error = co_await Finish(&*row, deadline);
-    if (error == KafkaError::kNone) break;
+    const NodeId coordinator = streams_.PlaceOfGroup(RowOfTransaction(id)).leader;
+    if (error == KafkaError::kNone || (coordinator != self_ && coordinator != NodeId())) break;
   }
 }
 
@@ -247,10 +272,15 @@ Task<KafkaError> Transactions::End(std::string id, Producer producer, Verdict ve
   } else if (transaction.commits() != commit && verdict != Verdict::kAbortUncommitted) {
     co_return KafkaError::kInvalidTxnState;
   }
-  if (transaction.decided()) {
-    const KafkaError unfinished = co_await Finish(&*row, deadline);
-    // The next coordinator would find it only in its sweep, unless the producer asks it.
-    if (unfinished != KafkaError::kNone && !Coordinates(id)) co_return KafkaError::kNotCoordinator;
+  if (transaction.decided() && co_await Finish(&*row, deadline) != KafkaError::kNone) {
+    // The next coordinator would find it only in its sweep, unless the producer asks it. So the
+    // producer gets no response for as long as it can wait.
+    resilience::Backoff backoff(resilience::kRoutingRetry);
+    while ((finishing_.contains(id) || retrying_.contains(id)) && Coordinates(id) &&
+           world_.Now() < deadline) {
+      co_await runtime::Sleep(world_.executor(), backoff.Next());
+    }
+    if (!Coordinates(id)) co_return KafkaError::kNotCoordinator;
   }
   // Its retry may have been faster, and the next transaction be under way.
   const auto last = connections_.find(id);
@@ -269,6 +299,11 @@ Task<Transactions::Answer<Transaction>> Transactions::Find(std::string id, Insta
 
 Task<KafkaError> Transactions::Keep(std::string group, Producer producer,
                                     node::Streams::Positions positions, Instant deadline) {
+  for (auto& [partition, position] : positions) {
+    const node::StreamInfo* const topic = streams_.Find(partition.stream);
+    if (topic == nullptr) co_return KafkaError::kUnknownTopicOrPartition;
+    position.committed_ms = IncarnationOf(*topic);
+  }
   const std::string name = RowOfPositions(group);
   for (int tries = 0; tries < kTries; ++tries) {
     const auto row = co_await streams_.ReadGroup(name, deadline);
@@ -301,6 +336,8 @@ Task<KafkaError> Transactions::Release(std::string group, const Row* decided, In
     if (!open) co_return KafkaError::kCoordinatorNotAvailable;
     const auto kept = open->find(producer.id);
     if (kept == open->end()) co_return KafkaError::kNone;
+    const Status dropped = co_await DropDeletedTopics(&streams_, &kept->second.second, deadline);
+    if (!dropped) co_return CoordinatorErrorOf(dropped.error());
     // If the decision was carried out meanwhile, these are the positions of the next transaction.
     const auto current = co_await Read(decided->id, deadline);
     if (!current) co_return current.error();

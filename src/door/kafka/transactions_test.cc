@@ -279,10 +279,42 @@ TEST_F(TransactionsTest, AFailedMarkerIsSentAgainLongBeforeTheSweep) {
   Write(client, producer, "a");
   AddPosition(client, producer, 5);
   streams.markers_fail = 3;
-  EXPECT_EQ(End(client, producer, true), "NONE");
+  client.Tell(3, EndTxnRequest{"x", producer.producer_id, producer.producer_epoch, true});
+  client.Run(100ms);
+  EXPECT_FALSE(client.Take<EndTxnRequest>(3));
   client.Run(1s);
+  EXPECT_EQ(client.Take<EndTxnRequest>(3)->error_code, 0);
   EXPECT_EQ(ReadCommitted(client), "a ");
   EXPECT_EQ(StablePosition(client), 5);
+}
+
+TEST_F(TransactionsTest, ACommitSucceedsWhileAPartitionIsUnavailable) {
+  KafkaClient client = Connect();
+  const auto producer = Begin(client);
+  Add(client, producer);
+  Write(client, producer, "a");
+  streams.markers_fail = 1000;
+  client.Tell(3, EndTxnRequest{"x", producer.producer_id, producer.producer_epoch, true});
+  client.Run(40s);
+  EXPECT_EQ(client.Take<EndTxnRequest>(3)->error_code, 0);
+  streams.markers_fail = 0;
+  client.Run(31s);
+  EXPECT_EQ(ReadCommitted(client), "a ");
+}
+
+TEST_F(TransactionsTest, PendingOffsetsAreDeletedWithTheirTopic) {
+  KafkaClient client = Connect();
+  const auto producer = Begin(client);
+  const CreateTopicsRequest create{
+      .topics = {{.name = "t", .num_partitions = 1, .replication_factor = 1}}};
+  for (const bool created_before_the_commit : {false, true}) {
+    AddPosition(client, producer, 5);
+    client.Ask(3, DeleteTopicsRequest{.topic_names = {"t"}});
+    if (created_before_the_commit) client.Ask(2, create);
+    EXPECT_EQ(End(client, producer, true), "NONE");
+    if (!created_before_the_commit) client.Ask(2, create);
+    EXPECT_EQ(StablePosition(client), -1);
+  }
 }
 
 TEST_F(TransactionsTest, ASlowEndLeavesThePositionsOfTheNextTransactionAlone) {
