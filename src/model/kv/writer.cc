@@ -6,7 +6,7 @@
 #include "base/assert.h"
 #include "base/coding.h"
 #include "model/kv/event_reader.h"
-#include "model/redis/commands/layout.h"
+#include "model/redis/keys/setting_prefix.h"
 
 namespace coterie::kv {
 
@@ -110,8 +110,7 @@ void Writer::Record(std::string_view key, const Head& old, const Head& head,
   }
   ++changes_;
   ++changed_;
-  static const std::string settings = redis::ordered::SettingRecord("");
-  if (key.starts_with(settings)) state_.settings_revision = head.mod;
+  if (key.starts_with(redis::ordered::kSettingPrefix)) state_.settings_revision = head.mod;
   const std::size_t bytes = key.size() + value.size();
   state_.written_bytes += bytes;
   if (head.live())

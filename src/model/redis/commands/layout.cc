@@ -6,6 +6,7 @@
 
 #include "base/coding.h"
 #include "base/ordered_double.h"
+#include "model/redis/keys/setting_prefix.h"
 #include "security/aws_signature.h"
 
 namespace coterie::redis::ordered {
@@ -252,7 +253,7 @@ std::string FunctionRecord(std::string_view name) {
 }
 KeyRange Functions() { return WithPrefix(FunctionRecord("")); }
 std::string SettingRecord(std::string_view name) {
-  return std::string(kReservedPrefix).append("setting/").append(name);
+  return std::string(kSettingPrefix).append(name);
 }
 std::vector<KeyRange> KeptByFlush() {
   return {Functions(), Libraries(), Scripts(), WithPrefix(SettingRecord(""))};
