@@ -9,6 +9,7 @@
 #include "model/kv/apply.h"
 #include "model/kv/command_options.h"
 #include "model/kv/range_reader.h"
+#include "model/kv/staged_outcomes.h"
 
 namespace coterie::kv {
 namespace {
@@ -21,6 +22,7 @@ constexpr std::size_t kPartBytesMax = 256U << 10;
 constexpr std::size_t kStageBytesMax = 256U << 10;
 constexpr std::uint64_t kPartsOfStep = 8;
 constexpr std::uint64_t kStagedPartsMax = 1U << 16;
+constexpr std::size_t kOutcomesKept = 32;
 constexpr std::uint32_t kLargeRevisionChanges = 20'000;
 
 std::string PartRecord(std::uint64_t part) {
@@ -79,6 +81,11 @@ bool StageParts(Writer& writer, const StagedCommand& stage, Term term) {
     }
   }
   if (stage.part == 0) {
+    if (txn.phase == StagedTxn::kCommitted || txn.phase == StagedTxn::kFailed) {
+      std::vector<StagedTxn>& earlier = writer.state().staged_earlier;
+      if (earlier.size() == kOutcomesKept) earlier.erase(earlier.begin());
+      earlier.push_back(txn);
+    }
     DropParts(writer, txn.parts);
     txn = {.phase = StagedTxn::kStaging, .id = stage.id, .term = term};
   }
@@ -225,6 +232,13 @@ std::optional<StagedTxn> ParseStagedTxn(std::string_view bytes) {
 }
 
 const StagedTxn& StagedTxnOf(const Store& store) { return RangeReader::StateOf(store).staged; }
+
+std::optional<StagedTxn> FindStagedTxn(const Store& store, std::uint64_t id) {
+  const StoreState& state = RangeReader::StateOf(store);
+  if (state.staged.id == id) return state.staged;
+  const auto found = std::ranges::find(state.staged_earlier, id, &StagedTxn::id);
+  return found == state.staged_earlier.end() ? std::nullopt : std::optional(*found);
+}
 
 Revision LastLargeRevision(const Store& store) {
   return RangeReader::StateOf(store).large_revision;

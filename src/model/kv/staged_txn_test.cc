@@ -9,6 +9,7 @@
 #include "model/kv/command_options.h"
 #include "model/kv/receipts.h"
 #include "model/kv/snapshot.h"
+#include "model/kv/staged_outcomes.h"
 #include "model/kv/test_support.h"
 
 namespace coterie::kv {
@@ -77,6 +78,20 @@ TEST_F(StagedTxnTest, AnotherCommandCompletesIt) {
   EXPECT_EQ(Keys(), kStagedKeys + 1);
   EXPECT_EQ(kv.store.LastChange("k0"), 3);
   EXPECT_EQ(kv.store.LastChange("guard"), 4);
+}
+
+// A proposer's replica may apply another node's stage command before the proposer looks.
+TEST_F(StagedTxnTest, TheOutcomeOutlastsTheNextTransaction) {
+  Apply(Stage());
+  StagedTxnBuilder other(8);
+  other.Write("other", "v");
+  Apply(other.TakeStages().at(0));
+  EXPECT_EQ(txn().id, 8U);
+  const StagedTxn found = FindStagedTxn(kv.store, 7).value_or(StagedTxn());
+  EXPECT_EQ(found.phase, StagedTxn::kCommitted);
+  EXPECT_EQ(found.revision, 3);
+  kv.Reload();
+  EXPECT_FALSE(FindStagedTxn(kv.store, 7));
 }
 
 // A write before the commit defeats it if it changes a key that was compared.

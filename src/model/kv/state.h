@@ -94,8 +94,9 @@ struct StoreState {
   bool frozen = false;  ///< `import` is running, but has not erased the store (erasing_import.h)
   std::optional<Unfinished> unfinished;
   StagedTxn staged;
-  Revision large_revision = 0;  ///< see LastLargeRevision
-  KeyCache cache;               ///< of the etcd model
+  std::vector<StagedTxn> staged_earlier;  ///< the last few that ended; see FindStagedTxn
+  Revision large_revision = 0;            ///< see LastLargeRevision
+  KeyCache cache;                         ///< of the etcd model
   DeadRanges dead;
   PageCounts pages;
   LeaseTable leases;

@@ -87,6 +87,7 @@ Status Store::Load(storage::Engine& engine) {
   const auto txn = staged ? ParseStagedTxn(*staged) : StagedTxn();
   if (!txn) return Fail(ErrorCode::kCorruptState, "kv: staged transaction record");
   state_->staged = *txn;
+  state_->staged_earlier.clear();
   state_->large_revision = std::min(state_->large_revision, state_->meta.revision);
   COT_TRY(state_->leases.Load(engine));
   COT_TRY(LoadRedisModel(*state_));

@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "base/knob.h"
+#include "model/kv/staged_outcomes.h"
 #include "model/kv/staged_txn.h"
 #include "model/redis/commands/sliced_run.h"
 #include "service/redis/forwarded_jobs.h"
@@ -226,10 +227,10 @@ Task<Result<bool>> RaftJobs::CommitLarge(const Job* job, LargeAttempt* attempt) 
   if (!accepted || !*accepted) co_return accepted;
   const Status finished = co_await FinishStaged();
   if (!finished) co_return FailUnknown(finished.error().code, finished.error().message);
-  const kv::StagedTxn& txn = kv::StagedTxnOf(keyspace_()->store());
-  if (txn.id != attempt->id) co_return FailUnknown(ErrorCode::kContended, "a large command");
-  if (txn.phase != kv::StagedTxn::kCommitted) co_return false;
-  NoteWriter(txn.revision, job->client);
+  const auto txn = kv::FindStagedTxn(keyspace_()->store(), attempt->id);
+  if (!txn) co_return FailUnknown(ErrorCode::kContended, "a large command");
+  if (txn->phase != kv::StagedTxn::kCommitted) co_return false;
+  NoteWriter(txn->revision, job->client);
   co_return true;
 }
 
