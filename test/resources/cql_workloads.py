@@ -12,12 +12,16 @@ from demo_cluster import does, wait_for
 from protocols.cql.cql_frames import BATCH, ERROR, PREPARE, QUERY, STARTUP, RawConnection, long_string, string_map
 from resources.workloads import LINEAR, Cost, Greedy, Steady
 
-OVERLOADED = 0x1001
+OVERLOADED, READ_TIMEOUT = 0x1001, 0x1200
 MIB = 1 << 20
 
 
 class Overloaded(Exception):
     pass
+
+
+class ReadTimeout(Failure):
+    """A read that gets its memory just before its deadline ends so, and not as Overloaded."""
 
 
 def query_body(text, *values, page=-1):
@@ -44,7 +48,8 @@ class Client(RawConnection):
         if opcode == ERROR and int.from_bytes(body[:4], "big") == OVERLOADED:
             raise Overloaded(body[6:].decode())
         if opcode == ERROR:
-            raise Failure(f"CQL error {body[:4].hex()}: {body[6:300]!r}")
+            kind = ReadTimeout if int.from_bytes(body[:4], "big") == READ_TIMEOUT else Failure
+            raise kind(f"CQL error {body[:4].hex()}: {body[6:300]!r}")
         return body
 
     def run(self, text, *values, page=-1):
@@ -126,7 +131,7 @@ class Request(Greedy):
             with Client(node) as client:
                 client.socket.sendall(self.build())
                 size = len(client.result())
-        except (Overloaded, ConnectionError):
+        except (Overloaded, ReadTimeout, ConnectionError):
             return False
         if size < self.reply_bytes:
             raise Failure(f"{self.name}: a response of only {size} bytes")
