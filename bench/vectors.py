@@ -123,6 +123,12 @@ def measure(system: Postgres | OneNode, options: argparse.Namespace, _directory:
     return lines
 
 
+def medians(rounds: list[Lines]) -> Lines:
+    """Each line begins with its time, and comes whole from the round with the median time."""
+    return {name: sorted((lines[name] for lines in rounds), key=lambda line: float(line.split()[0]))[len(rounds) // 2]
+            for name in rounds[0]}
+
+
 def main() -> None:
     parser = arguments()
     parser.set_defaults(rounds=1)
@@ -136,9 +142,9 @@ def main() -> None:
     rounds = in_turns([kind for kind in (Pgvector, OneNode) if options.only in (None, kind.name)], measure,
                       options)
     print("| figure | pgvector | Coterie |\n|---|---|---|")
-    for theirs, ours in zip(*(rounds.get(kind.name, [{}] * options.rounds) for kind in (Pgvector, OneNode)), strict=True):
-        for name in ours or theirs:
-            print(f"| {name} | {theirs.get(name, '')} | {ours.get(name, '')} |")
+    theirs, ours = (medians(rounds.get(kind.name, [{}])) for kind in (Pgvector, OneNode))
+    for name in ours or theirs:
+        print(f"| {name} | {theirs.get(name, '')} | {ours.get(name, '')} |")
 
 
 if __name__ == "__main__":
