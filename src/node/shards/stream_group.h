@@ -103,6 +103,7 @@ class StreamGroup final : public StreamReplica, public ModelGroup {
   const LeaderCalls<streams::Request, Reply, streams::Answer> leader_;
   streams::Store store_;
   bool keeps_tail_ = false;
+  Term caught_up_in_;  // as this term's leader, it has applied what earlier ones committed
   runtime::MemoryCharge tail_charge_;
   runtime::Notification tail_charged_;
   std::multimap<std::string, StreamWatcher*, std::less<>> watchers_;

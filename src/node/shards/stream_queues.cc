@@ -91,6 +91,12 @@ runtime::Task<Result<Reply>> StreamGroup::Give(Request request, Term term, Insta
   const Instant until = std::min(deadline - kToAnswerConsumers,
                                  world_.Now() + std::chrono::milliseconds(receive.wait_ms()));
   receive.clear_wait_ms();
+  // A new leader may not have applied the last sends and releases, and would report no messages.
+  // One barrier for each term is enough, so consumers that poll do not keep an idle shard awake.
+  if (caught_up_in_ < term) {
+    COT_CO_TRY(co_await replica().ReadBarrier(deadline));
+    caught_up_in_ = term;
+  }
   COT_CO_ASSIGN(const bool givable,
                 co_await AwaitGivable(request.partition(), receive.queue(), until));
   if (!givable || receive.max() == 0) {

@@ -411,6 +411,43 @@ TEST(StreamLeaders, AnAppendWithRetriesWaitsForTheNextLeader) {
   EXPECT_EQ(outcomes, "refused, 0");
 }
 
+Task<Result<std::int64_t>> AppendOne(Node* node) {
+  Served served(*node);
+  COT_CO_TRY(co_await served.streams.CatchUp(served.Deadline()));
+  co_return co_await served.Append({.value = "v"});
+}
+
+/// Asks this node's replica without waiting, from the moment that it leads.
+Task<void> ReceiveOnceLeading(Node* node, std::string* outcome) {
+  Served served(*node);
+  if (!co_await served.streams.CatchUp(served.Deadline())) co_return;
+  while (served.streams.PlaceOf({"s", 0}).leader != node->config().id)
+    co_await runtime::Sleep(served.world.executor(), 100us);
+  const auto given = co_await served.streams.Receive({"s", "default"}, {.max = 1, .lock = 30s},
+                                                     served.world.Now(), served.Deadline());
+  *outcome = given ? std::to_string(given->size()) : Describe(given.error());
+}
+
+TEST(StreamLeaders, ANewLeaderDoesNotReportAQueueAsEmptyBeforeItHasCaughtUp) {
+  testing::NodeCluster cluster(1, 3);
+  cluster.StartAll();
+  cluster.AwaitLeader();
+  for (std::uint64_t id = 1; id <= 3; ++id)
+    cluster.On(NodeId(id), [](Node& node) { return ServeOn(&node); });
+  cluster.sim().RunFor(15s);
+  const auto leader = cluster.Run<NodeId>(NodeId(1), [](Node& n) { return LeaderOfStream(&n); });
+  ASSERT_TRUE(leader);
+  std::string outcome;
+  for (std::uint64_t id = 1; id <= 3; ++id) {
+    if (NodeId(id) != *leader)
+      cluster.On(NodeId(id), [&](Node& n) { return ReceiveOnceLeading(&n, &outcome); });
+  }
+  ASSERT_TRUE(cluster.Run<std::int64_t>(*leader, [](Node& n) { return AppendOne(&n); }));
+  cluster.Kill(*leader, runtime::Death::kProcess);
+  cluster.RunUntil([&] { return !outcome.empty(); }, 25s);
+  EXPECT_EQ(outcome, "1");
+}
+
 /// Appends a record if asked to, and says a little later who lags.
 Task<Result<std::vector<NodeId>>> WhoLags(Node* node, bool appends) {
   Served served(*node);
