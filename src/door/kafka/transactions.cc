@@ -4,6 +4,7 @@
 #include <cstddef>
 #include <utility>
 
+#include "base/coding.h"
 #include "node/kind/stream_admin.h"
 #include "resilience/backoff.h"
 #include "runtime/sync.h"
@@ -36,10 +37,8 @@ KafkaError UnfinishedError(bool coordinates) {
 /// Tells a topic from earlier ones of its name. A pending offset has no time of commit yet, and
 /// holds this in `committed_ms`. Earlier releases store 0 there, and ignore it.
 std::int64_t IncarnationOf(const node::StreamInfo& topic) {
-  std::uint64_t folded = 0;
-  for (std::size_t i = 0; i < topic.id.size(); ++i)
-    folded ^= std::uint64_t{topic.id.at(i)} << (8 * (i % 8));
-  return static_cast<std::int64_t>(folded);
+  const auto* const id = reinterpret_cast<const char*>(topic.id.data());
+  return static_cast<std::int64_t>(LoadFixed64(id) ^ LoadFixed64(id + 8));
 }
 
 /// As in Kafka, deleting a topic also deletes the offsets that transactions have pending for it.
@@ -54,6 +53,14 @@ Task<Status> DropDeletedTopics(node::Streams* streams, node::Streams::Positions*
   COT_CO_TRY(co_await streams->CatchUp(deadline));  // this node may not know a new topic yet
   std::erase_if(*pending, deleted);
   co_return Ok();
+}
+
+/// Lets `pending` replace only the positions in `stored`.
+void MakeConditional(node::Streams::Positions& pending, const node::Streams::Positions& stored) {
+  for (auto& [partition, position] : pending) {
+    const auto found = stored.find(partition);
+    position.expected_ms = found == stored.end() ? 0 : found->second.committed_ms;
+  }
 }
 
 /// Keeps an ID in a set until it is destroyed, so also if its task is cancelled.
@@ -330,6 +337,11 @@ Task<KafkaError> Transactions::Release(std::string group, const Row* decided, In
   const Producer producer = decided->transaction.producer;
   const std::string name = RowOfPositions(group);
   for (int tries = 0; tries < kTries; ++tries) {
+    // These are read while the offsets are still pending. A write that is delayed until another
+    // coordinator has finished is conditional on them, so it cannot undo a later commit.
+    Result<node::Streams::Positions> stored;
+    if (decided->transaction.commits()) stored = co_await streams_.PositionsOf(group, deadline);
+    if (!stored) co_return CoordinatorErrorOf(stored.error());
     const auto row = co_await streams_.ReadGroup(name, deadline);
     if (!row) co_return CoordinatorErrorOf(row.error());
     auto open = DecodePositions(row->value);
@@ -344,8 +356,10 @@ Task<KafkaError> Transactions::Release(std::string group, const Row* decided, In
     if (current->version != decided->version) co_return KafkaError::kConcurrentTransactions;
     if (!Coordinates(decided->id)) co_return KafkaError::kNotCoordinator;
     if (decided->transaction.commits() && kept->second.first == producer.epoch) {
+      MakeConditional(kept->second.second, *stored);
       const Status committed =
           co_await streams_.CommitPositions(group, std::move(kept->second.second), deadline);
+      if (!committed && committed.error().code == ErrorCode::kContended) continue;
       if (!committed) co_return CoordinatorErrorOf(committed.error());
     }
     open->erase(kept);

@@ -16,6 +16,18 @@ runtime::Task<void> Store(MemoryStreams* streams, Transaction transaction) {
   EXPECT_TRUE(stored);
 }
 
+/// What another coordinator leaves behind, after the pending transaction and a later one.
+runtime::Task<void> FinishElsewhereAndCommit(MemoryStreams* streams, std::int64_t offset) {
+  const std::string row = RowOfPositions("g");
+  const auto released =
+      co_await streams->WriteGroup(row, {streams->rows().at(row).version, ""}, Instant::max());
+  EXPECT_TRUE(released);
+  node::Streams::Positions later;
+  later[{"t", 0}].offset = offset;
+  const Status committed = co_await streams->CommitPositions("g", later, Instant::max());
+  EXPECT_TRUE(committed);
+}
+
 class TransactionsTest : public DoorTest {
  protected:
   TransactionsTest() {
@@ -337,6 +349,19 @@ TEST_F(TransactionsTest, ASlowEndLeavesThePositionsOfTheNextTransactionAlone) {
   EXPECT_EQ(StablePosition(second), -Code(KafkaError::kUnstableOffsetCommit));
   EXPECT_EQ(End(second, producer, false), "NONE");
   EXPECT_EQ(StablePosition(second), -1);
+}
+
+TEST_F(TransactionsTest, ADelayedWriteOfOffsetsDoesNotUndoALaterCommit) {
+  KafkaClient first = Connect(), second = Connect();
+  const auto producer = Begin(first);
+  AddPosition(first, producer, 5);
+  streams.commit_takes = 2s;
+  first.Tell(3, EndTxnRequest{"x", producer.producer_id, producer.producer_epoch, true});
+  first.Run(100ms);
+  runtime::Scope scope;
+  scope.Spawn(FinishElsewhereAndCommit(&streams, 9));
+  second.Run(3s);
+  EXPECT_EQ(StablePosition(second), 9);
 }
 
 TEST_F(TransactionsTest, ACoordinatorThatIsReplacedBeforeItHasFinishedSendsTheProducerOn) {

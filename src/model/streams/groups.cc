@@ -122,9 +122,17 @@ Result<Reply> Applier::Run(WriteGroup& write, LogIndex index) {
 
 Result<Reply> Applier::Run(CommitPositions& commit, std::uint64_t at_ms) {
   const std::string group = layout::GroupKey(layout::kPositions, commit.group());
+  for (const Position& position : commit.positions()) {
+    if (!position.has_expected_ms()) continue;
+    COT_ASSIGN(const auto stored,
+               Get<Position>(group + layout::PartitionName(position.partition())));
+    if ((stored ? stored->committed_ms() : 0) != position.expected_ms())
+      return Refused(ErrorCode::kContended, commit.group());
+  }
   for (Position& position : *commit.mutable_positions()) {
     std::string key = group + layout::PartitionName(position.partition());
     position.clear_partition();
+    position.clear_expected_ms();
     position.set_committed_ms(static_cast<std::int64_t>(at_ms));
     if (COT_STREAMS_MUTANT(kLosePositions) && at_ms % 4 == 0) continue;
     if (position.offset() < 0) {

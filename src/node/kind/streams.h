@@ -197,9 +197,13 @@ class Streams {
     std::int32_t epoch = -1;  ///< of the leader that wrote what was read last
     std::string metadata;
     std::int64_t committed_ms = 0;
+    /// Makes a commit conditional on the `committed_ms` that it replaces, which is 0 if there is no
+    /// position. It is ignored before format version 12.
+    std::optional<std::int64_t> expected_ms{};
   };
   using Positions = std::map<StreamPartition, Position>;
-  /// Durable on a quorum before the answer. An offset of -1 removes.
+  /// Durable on a quorum before the answer. An offset of -1 removes. Error: kContended, a condition
+  /// does not hold, and nothing was stored.
   virtual runtime::Task<Status> CommitPositions(std::string group, Positions positions,
                                                 Instant deadline) = 0;
   /// All that the group has committed.

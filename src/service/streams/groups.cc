@@ -4,6 +4,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "base/feature.h"
 #include "node/kind/change_topics.h"
 #include "service/streams/stream_keyspaces.h"
 
@@ -87,6 +88,9 @@ runtime::Task<Status> StreamKeyspaces::CommitPositions(std::string group, Positi
   Request request;
   streams::CommitPositions& commit = *request.mutable_commit_positions();
   commit.set_group(std::move(group));
+  // A replica of an earlier release would ignore the conditions, and diverge.
+  const bool has_conditions =
+      HasFeature(host_.control.map()->active_version, Feature::kStreamCleanup);
   for (auto& [partition, position] : positions) {
     std::string id = IdOf(partition.stream);
     if (id.empty()) co_return Fail(ErrorCode::kNoStream, partition.stream);
@@ -96,6 +100,7 @@ runtime::Task<Status> StreamKeyspaces::CommitPositions(std::string group, Positi
     one.set_offset(position.offset);
     one.set_epoch(position.epoch);
     one.set_metadata(std::move(position.metadata));
+    if (has_conditions && position.expected_ms) one.set_expected_ms(*position.expected_ms);
   }
   COT_CO_TRY(co_await Ask(shard, std::move(request), deadline));
   co_return Ok();

@@ -37,6 +37,7 @@ class MemoryStreams final : public node::Streams {
   Duration takes = 1ms;           ///< an append, or a change of a group
   int markers_fail = 0;           ///< so many of the next calls of EndTransaction
   Duration marker_takes{};        ///< the next call of EndTransaction
+  Duration commit_takes{};        ///< the next call of CommitPositions
   int faster = 0;                 ///< others that write a row first, so many times
   std::vector<std::pair<std::string, bool>> ended;  ///< transactions: where, and how
   std::set<std::uint64_t> decisions{};              ///< by which they did
@@ -240,9 +241,16 @@ class MemoryStreams final : public node::Streams {
     co_return version_;
   }
   Task<Status> CommitPositions(std::string group, Positions positions, Instant) override {
-    co_await runtime::Sleep(world_.executor(), takes);
+    co_await runtime::Sleep(world_.executor(), takes + std::exchange(commit_takes, {}));
     if (fails) co_return std::unexpected(*fails);
+    for (const auto& [partition, position] : positions) {
+      const auto stored = positions_[group].find(partition);
+      const std::int64_t ms = stored == positions_[group].end() ? 0 : stored->second.committed_ms;
+      if (position.expected_ms.value_or(ms) != ms) co_return Fail(ErrorCode::kContended, group);
+    }
     for (auto& [partition, position] : positions) {
+      position.committed_ms = ++commits_;
+      position.expected_ms.reset();
       if (position.offset < 0) {
         positions_[group].erase(partition);
       } else {
@@ -333,6 +341,7 @@ class MemoryStreams final : public node::Streams {
   std::uint64_t removed_ = 0;
   std::int64_t producers_ = 0;
   std::uint64_t version_ = 0;
+  std::int64_t commits_ = 0;  // stands in for the time of a commit
 };
 
 }  // namespace coterie::door::kafka
