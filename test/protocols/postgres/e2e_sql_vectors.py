@@ -39,14 +39,14 @@ def nearest(connection, table, distance, where="true", limit=10):
     return rows(connection, query.format(distance)), rows(connection, query.format(f"({distance}) + 0"))
 
 
-def claim_recall(connection, table, vectors, operator, why, where="true"):
+def claim_recall(connection, table, vectors, operator, why, where="true", queries=10):
     hits = 0
-    for _ in range(10):
+    for _ in range(queries):
         found, exact = nearest(connection, table, f"v {operator} '{vectors.draw()}'", where)
         claim(len(found) == len(exact) == len(set(found)), f"{why}: the result has all its rows, each once", found, exact)
         claim(found == sorted(found, key=lambda row: row[1]), f"{why}: the rows are in order", found)
         hits += len(set(found) & set(exact))
-    claim(hits >= 95, f"{why}: recall is 0.95", hits)
+    claim(hits >= 9.5 * queries, f"{why}: recall is 0.95", hits / (10 * queries))
 
 
 def counts(demo):
@@ -100,13 +100,14 @@ def an_index_follows_its_rows(demo):
     connection, vectors = session(demo), Clusters(3)
     rows(connection, f"CREATE TABLE doc (id int PRIMARY KEY, v vector({DIMENSIONS})); CREATE INDEX ON doc USING hnsw (v vector_cosine_ops)")
     rows(connection, "SET enable_seqscan = off")
-    for seed in (3, 4):
+    # After the rows are replaced, one query may miss three rows, and which depends on the indexer's timing. So it takes a larger sample.
+    for seed, queries in ((3, 10), (4, 100)):
         vectors = Clusters(seed)
         for first in range(0, ROWS, 500):
             fill(connection, "doc", vectors, range(first, first + 500))
-        claim_recall(connection, "doc", vectors, "<=>", "while records are pending")
+        claim_recall(connection, "doc", vectors, "<=>", "while records are pending", queries=queries)
         rows(connection, "VACUUM ANALYZE doc")
-        claim_recall(connection, "doc", vectors, "<=>", "after all rows were written")
+        claim_recall(connection, "doc", vectors, "<=>", "after all rows were written", queries=queries)
         read, _ = work_of(demo, connection, f"SELECT id FROM doc ORDER BY v <=> '{vectors.draw()}' LIMIT 10")
         claim(read < ROWS / 2, "the index has been partitioned", read)
     claim_recall(connection, "doc", vectors, "<=>", "under a filter", "id % 100 = 0")
