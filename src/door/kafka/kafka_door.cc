@@ -135,6 +135,9 @@ KafkaDoorOptions OnReactor(KafkaDoorOptions options, const node::Directory& dire
   options.can_start_at_end = [&directory] {
     return HasFeature(directory.map()->active_version, Feature::kQueuesStartAtEnd);
   };
+  options.sequences_offsets = [&directory] {
+    return HasFeature(directory.map()->active_version, Feature::kStreamCleanup);
+  };
   options.catalog_identity = [&directory]() -> std::uint64_t {
     const placement::ClusterMapPtr map = directory.map();
     const placement::Keyspace* const home = node::Catalog::DefaultIn(*map);

@@ -76,6 +76,8 @@ struct KafkaDoorOptions {
   std::function<bool()> has_administration = [] { return true; };
   /// Whether every node can start a share group at the end of a partition.
   std::function<bool()> can_start_at_end = [] { return false; };
+  /// Whether every node orders pending and committed offsets by their sequences.
+  std::function<bool()> sequences_offsets = [] { return true; };
   /// Changes when the keyspace that counts producer IDs is created again or replaced.
   std::function<std::uint64_t()> catalog_identity = [] { return std::uint64_t{0}; };
   KafkaDoorLimits limits;

@@ -6,6 +6,7 @@ namespace coterie::door::kafka {
 namespace {
 
 constexpr std::uint64_t kFormat = 1;
+constexpr std::uint64_t kFormatWithSequences = 2;  // from format version 12
 constexpr std::string_view kPositions("\0positions/", 11);
 
 void PutSigned(std::string& out, std::int64_t value) {
@@ -62,7 +63,12 @@ std::optional<Transaction> Transaction::Decode(std::string_view bytes) {
 std::string Encode(const OpenPositions& all) {
   std::string out;
   if (all.empty()) return out;
-  PutVarint(out, kFormat);
+  bool has_sequences = false;
+  for (const auto& [producer, of_producer] : all) {
+    for (const auto& [partition, position] : of_producer.second)
+      has_sequences = has_sequences || position.sequence != 0;
+  }
+  PutVarint(out, has_sequences ? kFormatWithSequences : kFormat);
   PutVarint(out, all.size());
   for (const auto& [producer, of_producer] : all) {
     const auto& [epoch, positions] = of_producer;
@@ -75,6 +81,7 @@ std::string Encode(const OpenPositions& all) {
       PutSigned(out, position.epoch);
       PutLengthPrefixed(out, position.metadata);
       PutSigned(out, position.committed_ms);
+      if (has_sequences) PutVarint(out, position.sequence);
     }
   }
   return out;
@@ -84,7 +91,8 @@ std::optional<OpenPositions> DecodePositions(std::string_view bytes) {
   OpenPositions all;
   if (bytes.empty()) return all;
   RowFields in{{bytes}};
-  if (in.Number() != kFormat) return std::nullopt;
+  const std::uint64_t format = in.Number();
+  if (format != kFormat && format != kFormatWithSequences) return std::nullopt;
   for (std::uint64_t left = in.Number(); left > 0 && in.ok; --left) {
     auto& [epoch, positions] = all[in.Signed()];
     epoch = static_cast<std::int16_t>(in.Signed());
@@ -94,6 +102,7 @@ std::optional<OpenPositions> DecodePositions(std::string_view bytes) {
       position.epoch = static_cast<std::int32_t>(in.Signed());
       position.metadata = in.Text();
       position.committed_ms = in.Signed();
+      position.sequence = format == kFormatWithSequences ? in.Number() : 0;
     }
   }
   if (!in.ok || !in.left.empty()) return std::nullopt;

@@ -186,8 +186,9 @@ Task<TxnOffsetCommitResponse> Handle(Call* call, TxnOffsetCommitRequest request)
     }
   }
   if (all == KafkaError::kNone) {
-    all =
-        co_await call->door.transactions.Keep(group, producer, std::move(positions), call->Until());
+    all = co_await call->door.transactions.Keep(group, producer, std::move(positions),
+                                                call->door.options.sequences_offsets(),
+                                                call->Until());
   }
   for (auto& topic : response.topics) {
     for (auto& partition : topic.partitions) {

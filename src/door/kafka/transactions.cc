@@ -55,11 +55,17 @@ Task<Status> DropDeletedTopics(node::Streams* streams, node::Streams::Positions*
   co_return Ok();
 }
 
-/// Lets `pending` replace only the positions in `stored`.
-void MakeConditional(node::Streams::Positions& pending, const node::Streams::Positions& stored) {
-  for (auto& [partition, position] : pending) {
-    const auto found = stored.find(partition);
-    position.expected_ms = found == stored.end() ? 0 : found->second.committed_ms;
+/// As in Kafka, the offset that was sent last wins, in whatever order the transactions commit.
+void AssignSequences(node::Streams::Positions& sent, const node::Streams::Positions& committed,
+                     const OpenPositions& open) {
+  for (auto& [partition, position] : sent) {
+    const auto sequence_in = [&partition](const node::Streams::Positions& positions) {
+      const auto found = positions.find(partition);
+      return found == positions.end() ? 0 : found->second.sequence;
+    };
+    std::uint64_t last = sequence_in(committed);
+    for (const auto& [producer, pending] : open) last = std::max(last, sequence_in(pending.second));
+    position.sequence = last + 1;
   }
 }
 
@@ -305,11 +311,13 @@ Task<Transactions::Answer<Transaction>> Transactions::Find(std::string id, Insta
 // ---- positions
 
 Task<KafkaError> Transactions::Keep(std::string group, Producer producer,
-                                    node::Streams::Positions positions, Instant deadline) {
+                                    node::Streams::Positions positions, bool sequenced,
+                                    Instant deadline) {
   for (auto& [partition, position] : positions) {
     const node::StreamInfo* const topic = streams_.Find(partition.stream);
     if (topic == nullptr) co_return KafkaError::kUnknownTopicOrPartition;
     position.committed_ms = IncarnationOf(*topic);
+    position.sequence = 0;
   }
   const std::string name = RowOfPositions(group);
   for (int tries = 0; tries < kTries; ++tries) {
@@ -317,6 +325,12 @@ Task<KafkaError> Transactions::Keep(std::string group, Producer producer,
     if (!row) co_return CoordinatorErrorOf(row.error());
     auto open = DecodePositions(row->value);
     if (!open) co_return KafkaError::kCoordinatorNotAvailable;
+    if (sequenced) {
+      // An offset leaves the row only after its commit, so reading in this order misses none.
+      const auto committed = co_await streams_.PositionsOf(group, deadline);
+      if (!committed) co_return CoordinatorErrorOf(committed.error());
+      AssignSequences(positions, *committed, *open);
+    }
     auto& [epoch, kept] = (*open)[producer.id];
     if (epoch != producer.epoch) kept.clear();
     epoch = producer.epoch;
@@ -331,17 +345,13 @@ Task<KafkaError> Transactions::Keep(std::string group, Producer producer,
   co_return KafkaError::kCoordinatorNotAvailable;
 }
 
-/// First the positions, then the row that says that they are undecided: nobody who heeds that
-/// commits in between, so doing both again changes nothing.
+/// First the positions, then the row that says that they are undecided. Their sequences keep a
+/// repeated or delayed commit from undoing a later one.
 Task<KafkaError> Transactions::Release(std::string group, const Row* decided, Instant deadline) {
   const Producer producer = decided->transaction.producer;
+  bool must_commit = decided->transaction.commits();
   const std::string name = RowOfPositions(group);
   for (int tries = 0; tries < kTries; ++tries) {
-    // These are read while the offsets are still pending. A write that is delayed until another
-    // coordinator has finished is conditional on them, so it cannot undo a later commit.
-    Result<node::Streams::Positions> stored;
-    if (decided->transaction.commits()) stored = co_await streams_.PositionsOf(group, deadline);
-    if (!stored) co_return CoordinatorErrorOf(stored.error());
     const auto row = co_await streams_.ReadGroup(name, deadline);
     if (!row) co_return CoordinatorErrorOf(row.error());
     auto open = DecodePositions(row->value);
@@ -355,11 +365,9 @@ Task<KafkaError> Transactions::Release(std::string group, const Row* decided, In
     if (!current) co_return current.error();
     if (current->version != decided->version) co_return KafkaError::kConcurrentTransactions;
     if (!Coordinates(decided->id)) co_return KafkaError::kNotCoordinator;
-    if (decided->transaction.commits() && kept->second.first == producer.epoch) {
-      MakeConditional(kept->second.second, *stored);
+    if (std::exchange(must_commit, false) && kept->second.first == producer.epoch) {
       const Status committed =
           co_await streams_.CommitPositions(group, std::move(kept->second.second), deadline);
-      if (!committed && committed.error().code == ErrorCode::kContended) continue;
       if (!committed) co_return CoordinatorErrorOf(committed.error());
     }
     open->erase(kept);

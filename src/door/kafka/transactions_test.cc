@@ -39,9 +39,9 @@ class TransactionsTest : public DoorTest {
 
   static constexpr std::uint16_t kTransactional = 0x10;
 
-  InitProducerIdResponse Begin(KafkaClient& client) {
+  InitProducerIdResponse Begin(KafkaClient& client, std::string_view id = "x") {
     return *client.Ask(
-        4, InitProducerIdRequest{.transactional_id = "x", .transaction_timeout_ms = 60'000});
+        4, InitProducerIdRequest{.transactional_id = id, .transaction_timeout_ms = 60'000});
   }
   static std::string Add(KafkaClient& client, const InitProducerIdResponse& producer,
                          std::int32_t partition = 0) {
@@ -61,8 +61,9 @@ class TransactionsTest : public DoorTest {
     request.transactional_id = "x";
     return ErrorOf(client.Ask(7, request));
   }
-  static std::string End(KafkaClient& client, const InitProducerIdResponse& producer, bool commit) {
-    const EndTxnRequest request{"x", producer.producer_id, producer.producer_epoch, commit};
+  static std::string End(KafkaClient& client, const InitProducerIdResponse& producer, bool commit,
+                         std::string_view id = "x") {
+    const EndTxnRequest request{id, producer.producer_id, producer.producer_epoch, commit};
     return std::string(NameOf(KafkaError(client.Ask(3, request)->error_code)));
   }
   std::string ReadCommitted(KafkaClient& client) {
@@ -71,10 +72,10 @@ class TransactionsTest : public DoorTest {
     return ValuesOf(client.Ask(11, request));
   }
   static void AddPosition(KafkaClient& client, const InitProducerIdResponse& producer,
-                          std::int64_t offset) {
-    const AddOffsetsToTxnRequest add{"x", producer.producer_id, producer.producer_epoch, "g"};
+                          std::int64_t offset, std::string_view id = "x") {
+    const AddOffsetsToTxnRequest add{id, producer.producer_id, producer.producer_epoch, "g"};
     EXPECT_EQ(client.Ask(3, add)->error_code, 0);
-    TxnOffsetCommitRequest request{.transactional_id = "x",
+    TxnOffsetCommitRequest request{.transactional_id = id,
                                    .group_id = "g",
                                    .producer_id = producer.producer_id,
                                    .producer_epoch = producer.producer_epoch};
@@ -362,6 +363,29 @@ TEST_F(TransactionsTest, ADelayedWriteOfOffsetsDoesNotUndoALaterCommit) {
   scope.Spawn(FinishElsewhereAndCommit(&streams, 9));
   second.Run(3s);
   EXPECT_EQ(StablePosition(second), 9);
+}
+
+TEST_F(TransactionsTest, TheOffsetThatWasSentLastWins) {
+  KafkaClient client = Connect();
+  const auto early = Begin(client, "x"), late = Begin(client, "y");
+  for (const bool late_commits_first : {false, true}) {
+    const std::int64_t base = late_commits_first ? 10 : 20;
+    AddPosition(client, early, base + 5, "x");
+    AddPosition(client, late, base + 1, "y");
+    if (late_commits_first) EXPECT_EQ(End(client, late, true, "y"), "NONE");
+    EXPECT_EQ(End(client, early, true, "x"), "NONE");
+    if (!late_commits_first) EXPECT_EQ(End(client, late, true, "y"), "NONE");
+    EXPECT_EQ(StablePosition(client), base + 1);
+  }
+  AddPosition(client, early, 40);
+  OffsetCommitRequest plain{.group_id = "g"};
+  plain.topics.push_back({.name = "t", .partitions = {{.committed_offset = 30}}});
+  EXPECT_EQ(client.Ask(7, plain)->topics.at(0).partitions.at(0).error_code, 0);
+  EXPECT_EQ(End(client, early, true), "NONE");
+  EXPECT_EQ(StablePosition(client), 30);
+  AddPosition(client, early, 2);
+  EXPECT_EQ(End(client, early, true), "NONE");
+  EXPECT_EQ(StablePosition(client), 2);
 }
 
 TEST_F(TransactionsTest, ACoordinatorThatIsReplacedBeforeItHasFinishedSendsTheProducerOn) {

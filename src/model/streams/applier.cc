@@ -53,7 +53,7 @@ Result<Reply> Applier::Run(Request& command, LogIndex index, Term term) {
     case Request::kWriteGroup:
       return Run(*command.mutable_write_group(), index);
     case Request::kCommitPositions:
-      return Run(*command.mutable_commit_positions(), command.at_ms());
+      return Run(*command.mutable_commit_positions(), index, command.at_ms());
     case Request::kExpirePositions:
       return Run(command.expire_positions(), command.at_ms());
     case Request::kForgetProducerName:

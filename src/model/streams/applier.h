@@ -128,7 +128,7 @@ class Applier {
   Result<Reply> Run(const RemoveStream& remove, LogIndex index);
   Result<Reply> Run(const NewProducer& producer, LogIndex index);
   Result<Reply> Run(WriteGroup& write, LogIndex index);
-  Result<Reply> Run(CommitPositions& commit, std::uint64_t at_ms);
+  Result<Reply> Run(CommitPositions& commit, LogIndex index, std::uint64_t at_ms);
   Result<Reply> Run(const ExpirePositions& expire, std::uint64_t at_ms);
   Result<Reply> Run(const ForgetProducerName& forget);
   void PutStream(Stream stream, LogIndex index);

@@ -120,19 +120,19 @@ Result<Reply> Applier::Run(WriteGroup& write, LogIndex index) {
   return reply;
 }
 
-Result<Reply> Applier::Run(CommitPositions& commit, std::uint64_t at_ms) {
+Result<Reply> Applier::Run(CommitPositions& commit, LogIndex index, std::uint64_t at_ms) {
+  constexpr std::uint64_t kNewest = ~std::uint64_t{0};
+  constexpr unsigned kPendingBits = 16;  // for the offsets that are sent between two entries
   const std::string group = layout::GroupKey(layout::kPositions, commit.group());
-  for (const Position& position : commit.positions()) {
-    if (!position.has_expected_ms()) continue;
-    COT_ASSIGN(const auto stored,
-               Get<Position>(group + layout::PartitionName(position.partition())));
-    if ((stored ? stored->committed_ms() : 0) != position.expected_ms())
-      return Refused(ErrorCode::kContended, commit.group());
-  }
   for (Position& position : *commit.mutable_positions()) {
     std::string key = group + layout::PartitionName(position.partition());
+    if (position.sequence() == kNewest) {
+      position.set_sequence(index.value << kPendingBits);
+    } else if (position.sequence() != 0 && position.offset() >= 0) {
+      COT_ASSIGN(const auto stored, Get<Position>(key));
+      if (stored && stored->sequence() >= position.sequence()) continue;
+    }
     position.clear_partition();
-    position.clear_expected_ms();
     position.set_committed_ms(static_cast<std::int64_t>(at_ms));
     if (COT_STREAMS_MUTANT(kLosePositions) && at_ms % 4 == 0) continue;
     if (position.offset() < 0) {

@@ -193,17 +193,19 @@ class Streams {
   virtual runtime::Task<Result<std::uint64_t>> WriteGroup(std::string group, GroupRow row,
                                                           Instant deadline) = 0;
   struct Position {
+    static constexpr std::uint64_t kNewest = ~std::uint64_t{0};
+
     std::int64_t offset = -1;
     std::int32_t epoch = -1;  ///< of the leader that wrote what was read last
     std::string metadata;
     std::int64_t committed_ms = 0;
-    /// Makes a commit conditional on the `committed_ms` that it replaces, which is 0 if there is no
-    /// position. It is ignored before format version 12.
-    std::optional<std::int64_t> expected_ms{};
+    /// Orders the offsets of a partition by when they were sent, from format version 12. A commit
+    /// skips one whose sequence is not above the stored one. kNewest is given the next sequence,
+    /// with a gap for pending offsets. A removal, and 0 for an unknown order, are never skipped.
+    std::uint64_t sequence = kNewest;
   };
   using Positions = std::map<StreamPartition, Position>;
-  /// Durable on a quorum before the answer. An offset of -1 removes. Error: kContended, a condition
-  /// does not hold, and nothing was stored.
+  /// Durable on a quorum before the answer. An offset of -1 removes.
   virtual runtime::Task<Status> CommitPositions(std::string group, Positions positions,
                                                 Instant deadline) = 0;
   /// All that the group has committed.

@@ -433,9 +433,10 @@ class Restoring {
         group_ = *group;
       }
       partition->stream.insert(0, place_.prefix);
-      // Whoever led then is no leader of this log.
+      // Whoever led then is no leader of this log. Pending offsets must not count as older.
       positions_[std::move(*partition)] = {.offset = static_cast<std::int64_t>(*offset),
-                                           .metadata = std::string(*metadata)};
+                                           .metadata = std::string(*metadata),
+                                           .sequence = 0};
       co_return Ok();
     }
     auto partition = TakePartition(in);

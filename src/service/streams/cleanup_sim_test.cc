@@ -47,19 +47,14 @@ class StreamCleanup : public ::testing::TestWithParam<std::uint64_t> {
     Wait(15s);
   }
 
-  template <class T, class Service, class... Parameters, class... Arguments>
-  Result<T> CallOnce(runtime::Task<Result<T>> (Service::*method)(Parameters...),
-                     const Arguments&... arguments) {
-    return cluster_.Run<T>(NodeId(1), [&](Node& node) {
-      return (services_.at(NodeId(1))->*method)(arguments..., node.world().Now() + 10s);
-    });
-  }
   /// Calls a method at the first node until it succeeds.
   template <class T, class Service, class... Parameters, class... Arguments>
   T Call(runtime::Task<Result<T>> (Service::*method)(Parameters...),
          const Arguments&... arguments) {
     for (int attempt = 0;; ++attempt, Wait(500ms)) {
-      Result<T> result = CallOnce(method, arguments...);
+      Result<T> result = cluster_.Run<T>(NodeId(1), [&](Node& node) {
+        return (services_.at(NodeId(1))->*method)(arguments..., node.world().Now() + 10s);
+      });
       if (!result && attempt < 40) continue;
       EXPECT_TRUE(result.has_value()) << Describe(result.error());
       if constexpr (std::is_void_v<T>) {
@@ -371,23 +366,23 @@ TEST_P(StreamCleanupScenario, PositionsExpireOnlyAfterTheGroupHasBeenEmpty) {
   EXPECT_EQ(Call(&StreamKeyspaces::ReadGroup, "g").version, 0U);
 }
 
-TEST_P(StreamCleanupScenario, AConditionalCommitReplacesOnlyThePositionThatWasRead) {
+TEST_P(StreamCleanupScenario, ACommitSkipsOffsetsThatAreOlderThanTheStoredOne) {
   Create({});
   const StreamPartition partition{"s", 0};
-  const auto commit = [&](std::int64_t offset, std::int64_t expected_ms) {
-    Wait(1s);
-    const Status done =
-        CallOnce(&StreamKeyspaces::CommitPositions, "g",
-                 Streams::Positions{{partition, {.offset = offset, .expected_ms = expected_ms}}});
-    EXPECT_TRUE(done || done.error().code == ErrorCode::kContended);
+  const auto commit = [&](std::int64_t offset, std::uint64_t sequence) {
+    Call(&StreamKeyspaces::CommitPositions, "g",
+         Streams::Positions{{partition, {.offset = offset, .sequence = sequence}}});
     return Call(&StreamKeyspaces::PositionsOf, "g")[partition];
   };
-  EXPECT_EQ(commit(1, 7).offset, -1);
-  const Streams::Position first = commit(2, 0);
-  EXPECT_EQ(first.offset, 2);
-  EXPECT_EQ(commit(3, 0).offset, 2);
-  EXPECT_EQ(commit(4, first.committed_ms).offset, 4);
-  EXPECT_EQ(commit(5, first.committed_ms).offset, 4);
+  EXPECT_EQ(commit(1, 2).offset, 1);
+  EXPECT_EQ(commit(2, 2).offset, 1);
+  EXPECT_EQ(commit(3, 1).offset, 1);
+  const std::uint64_t first = commit(4, Streams::Position::kNewest).sequence;
+  EXPECT_EQ(commit(5, first + 1).offset, 5);
+  EXPECT_EQ(commit(6, Streams::Position::kNewest).offset, 6);
+  EXPECT_EQ(commit(7, first + 1000).offset, 6);
+  EXPECT_EQ(commit(8, 0).offset, 8);
+  EXPECT_EQ(commit(-1, 1).offset, -1);
 }
 
 TEST_P(StreamCleanupScenario, AProducerNameIsForgottenUnlessItWasUsedAgain) {

@@ -88,8 +88,8 @@ runtime::Task<Status> StreamKeyspaces::CommitPositions(std::string group, Positi
   Request request;
   streams::CommitPositions& commit = *request.mutable_commit_positions();
   commit.set_group(std::move(group));
-  // A replica of an earlier release would ignore the conditions, and diverge.
-  const bool has_conditions =
+  // A replica of an earlier release would ignore the sequences, and diverge.
+  const bool has_sequences =
       HasFeature(host_.control.map()->active_version, Feature::kStreamCleanup);
   for (auto& [partition, position] : positions) {
     std::string id = IdOf(partition.stream);
@@ -100,7 +100,7 @@ runtime::Task<Status> StreamKeyspaces::CommitPositions(std::string group, Positi
     one.set_offset(position.offset);
     one.set_epoch(position.epoch);
     one.set_metadata(std::move(position.metadata));
-    if (has_conditions && position.expected_ms) one.set_expected_ms(*position.expected_ms);
+    if (has_sequences) one.set_sequence(position.sequence);
   }
   COT_CO_TRY(co_await Ask(shard, std::move(request), deadline));
   co_return Ok();
@@ -117,8 +117,8 @@ runtime::Task<Result<Streams::Positions>> StreamKeyspaces::PositionsOf(std::stri
   for (const streams::Position& one : reply.positions()) {
     std::string stream = NameOf(one.partition().stream());
     if (stream.empty()) continue;
-    positions[{std::move(stream), one.partition().number()}] = {one.offset(), one.epoch(),
-                                                                one.metadata(), one.committed_ms()};
+    positions[{std::move(stream), one.partition().number()}] = {
+        one.offset(), one.epoch(), one.metadata(), one.committed_ms(), one.sequence()};
   }
   co_return positions;
 }

@@ -243,14 +243,16 @@ class MemoryStreams final : public node::Streams {
   Task<Status> CommitPositions(std::string group, Positions positions, Instant) override {
     co_await runtime::Sleep(world_.executor(), takes + std::exchange(commit_takes, {}));
     if (fails) co_return std::unexpected(*fails);
-    for (const auto& [partition, position] : positions) {
-      const auto stored = positions_[group].find(partition);
-      const std::int64_t ms = stored == positions_[group].end() ? 0 : stored->second.committed_ms;
-      if (position.expected_ms.value_or(ms) != ms) co_return Fail(ErrorCode::kContended, group);
-    }
+    ++commits_;
     for (auto& [partition, position] : positions) {
-      position.committed_ms = ++commits_;
-      position.expected_ms.reset();
+      const auto stored = positions_[group].find(partition);
+      if (position.sequence == Position::kNewest) {
+        position.sequence = commits_ << 16U;
+      } else if (position.sequence != 0 && position.offset >= 0 &&
+                 stored != positions_[group].end() &&
+                 stored->second.sequence >= position.sequence) {
+        continue;
+      }
       if (position.offset < 0) {
         positions_[group].erase(partition);
       } else {
@@ -341,7 +343,7 @@ class MemoryStreams final : public node::Streams {
   std::uint64_t removed_ = 0;
   std::int64_t producers_ = 0;
   std::uint64_t version_ = 0;
-  std::int64_t commits_ = 0;  // stands in for the time of a commit
+  std::uint64_t commits_ = 0;
 };
 
 }  // namespace coterie::door::kafka
