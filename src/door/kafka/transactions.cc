@@ -358,14 +358,15 @@ Task<KafkaError> Transactions::Release(std::string group, const Row* decided, In
     if (!open) co_return KafkaError::kCoordinatorNotAvailable;
     const auto kept = open->find(producer.id);
     if (kept == open->end()) co_return KafkaError::kNone;
-    const Status dropped = co_await DropDeletedTopics(&streams_, &kept->second.second, deadline);
-    if (!dropped) co_return CoordinatorErrorOf(dropped.error());
     // If the decision was carried out meanwhile, these are the positions of the next transaction.
     const auto current = co_await Read(decided->id, deadline);
     if (!current) co_return current.error();
     if (current->version != decided->version) co_return KafkaError::kConcurrentTransactions;
     if (!Coordinates(decided->id)) co_return KafkaError::kNotCoordinator;
     if (std::exchange(must_commit, false) && kept->second.first == producer.epoch) {
+      // Nothing may suspend between this and the commit, which looks the topics up by name.
+      const Status dropped = co_await DropDeletedTopics(&streams_, &kept->second.second, deadline);
+      if (!dropped) co_return CoordinatorErrorOf(dropped.error());
       const Status committed =
           co_await streams_.CommitPositions(group, std::move(kept->second.second), deadline);
       if (!committed) co_return CoordinatorErrorOf(committed.error());
