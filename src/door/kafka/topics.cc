@@ -102,6 +102,10 @@ Task<CreateTopicsResponse> Handle(Call* call, CreateTopicsRequest request) {
   for (const auto& topic : request.topics) {
     if (!names.insert(topic.name).second) twice.insert(topic.name);
   }
+  const auto exists = [call](std::string_view name) {
+    return call->door.streams.Find(name) != nullptr;
+  };
+  if (std::ranges::any_of(names, exists)) co_await call->CatchUp();  // it may just be deleted
   response.topics.resize(request.topics.size());
   const auto make = [&](std::size_t i) -> Task<void> {
     const auto& topic = request.topics[i];
