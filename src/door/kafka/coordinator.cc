@@ -2,9 +2,11 @@
 
 #include <fmt/format.h>
 
+#include <set>
 #include <utility>
 
 #include "base/utf8.h"
+#include "door/kafka/transactions.h"
 #include "runtime/memory_budget.h"
 
 namespace coterie::door::kafka {
@@ -15,6 +17,17 @@ namespace {
 constexpr Duration kRowPatience = 10s;
 /// Whoever uses a group without belonging to it comes again soon.
 constexpr Duration kUnusedKept = 10s;
+
+/// Pending offsets are read first, so that one that is committed meanwhile is not missed.
+Task<Coordinator::Answer<std::set<node::StreamPartition>>> PartitionsWithOffsets(
+    node::Streams* streams, std::string group, Instant deadline) {
+  auto partitions = co_await PendingPartitions(streams, group, deadline);
+  if (!partitions) co_return partitions;
+  const auto committed = co_await streams->PositionsOf(std::move(group), deadline);
+  if (!committed) co_return std::unexpected(CoordinatorErrorOf(committed.error()));
+  for (const auto& [partition, position] : *committed) partitions->insert(partition);
+  co_return partitions;
+}
 }  // namespace
 
 /// A group that this node coordinates.
@@ -337,9 +350,7 @@ Task<KafkaError> Coordinator::Commit(std::string name, MemberName member, std::i
                                : (*led)->consumers.MayCommit(member.id, generation);
   Settle(*led);
   if (error != KafkaError::kNone || positions.empty()) co_return error;
-  const Status committed =
-      co_await streams_.CommitPositions(std::move(name), std::move(positions), deadline);
-  co_return committed ? KafkaError::kNone : CoordinatorErrorOf(committed.error());
+  co_return co_await CommitOffsets(&streams_, std::move(name), std::move(positions), deadline);
 }
 
 Task<Coordinator::Answer<Coordinator::Positions>> Coordinator::PositionsOf(std::string name,
@@ -394,9 +405,9 @@ Task<Coordinator::Answer<Coordinator::View>> Coordinator::Describe(std::string n
   }
   Settle(*led);
   if (stored || !view.members.empty() || !view.consumers.empty()) co_return view;
-  const auto positions = co_await streams_.PositionsOf(std::move(name), deadline);
-  if (!positions) co_return std::unexpected(CoordinatorErrorOf(positions.error()));
-  if (positions->empty()) view.state = "Dead";
+  const auto partitions = co_await PartitionsWithOffsets(&streams_, std::move(name), deadline);
+  if (!partitions) co_return std::unexpected(partitions.error());
+  if (partitions->empty()) view.state = "Dead";
   co_return view;
 }
 
@@ -412,9 +423,9 @@ Task<KafkaError> Coordinator::Remove(std::string name, Instant deadline) {
   const bool idle = (*led)->idle();
   Settle(*led);
   if (!idle) co_return KafkaError::kNonEmptyGroup;
-  auto positions = co_await streams_.PositionsOf(name, deadline);
-  if (!positions) co_return CoordinatorErrorOf(positions.error());
-  if (positions->empty() && version == 0) co_return KafkaError::kGroupIdNotFound;
+  const auto partitions = co_await PartitionsWithOffsets(&streams_, name, deadline);
+  if (!partitions) co_return partitions.error();
+  if (partitions->empty() && version == 0) co_return KafkaError::kGroupIdNotFound;
   if (version != 0) {  // first: who has joined since then has written it anew
     const auto removed = co_await streams_.WriteGroup(name, {version, ""}, deadline);
     if (!removed) {
@@ -428,10 +439,9 @@ Task<KafkaError> Coordinator::Remove(std::string name, Instant deadline) {
       (*led)->consumers.Forget();
     }
   }
-  for (auto& [partition, position] : *positions) position.offset = -1;
-  const Status forgotten =
-      co_await streams_.CommitPositions(std::move(name), std::move(*positions), deadline);
-  co_return forgotten ? KafkaError::kNone : CoordinatorErrorOf(forgotten.error());
+  Positions removals;
+  for (const node::StreamPartition& partition : *partitions) removals[partition].offset = -1;
+  co_return co_await CommitOffsets(&streams_, std::move(name), std::move(removals), deadline);
 }
 
 }  // namespace coterie::door::kafka

@@ -36,7 +36,7 @@ runtime::Task<Status> ExpireOffsetsOf(DoorState* door, std::string group, Instan
     co_return Ok();
   }
   // If an open transaction aborts, its consumer goes back to the committed offsets.
-  const auto undecided = co_await door->transactions.Undecided(group, deadline);
+  const auto undecided = co_await PendingPartitions(&door->streams, group, deadline);
   if (!undecided || !undecided->empty()) co_return Ok();
   if (row.version != 0) {
     COT_CO_ASSIGN(const auto positions, co_await door->streams.PositionsOf(group, deadline));

@@ -140,8 +140,10 @@ Task<Coordinator::Answer<Known>> PositionsOf(Call* call, std::string_view group,
   const KafkaError refused = call->CheckGroup(group, acl::kDescribeGroup);
   if (refused != KafkaError::kNone) co_return std::unexpected(refused);
   Known known;
-  if (stable)
-    known.undecided = co_await call->door.transactions.Undecided(std::string(group), call->Until());
+  if (stable) {
+    known.undecided =
+        co_await PendingPartitions(&call->door.streams, std::string(group), call->Until());
+  }
   auto positions = co_await PositionsOfGroup(*call, group);
   if (!positions) co_return std::unexpected(positions.error());
   known.positions = std::move(*positions);
@@ -279,9 +281,9 @@ Task<OffsetDeleteResponse> Handle(Call* call, OffsetDeleteRequest request) {
     }
   }
   if (removed.empty()) co_return response;
-  const Status done = co_await call->door.streams.CommitPositions(
-      std::string(request.group_id), std::move(removed), call->Until());
-  if (!done) response.error_code = call->Tell(CoordinatorErrorOf(done.error()));
+  const KafkaError error = co_await CommitOffsets(
+      &call->door.streams, std::string(request.group_id), std::move(removed), call->Until());
+  if (error != KafkaError::kNone) response.error_code = call->Tell(error);
   co_return response;
 }
 

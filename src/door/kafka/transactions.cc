@@ -69,6 +69,36 @@ void AssignSequences(node::Streams::Positions& sent, const node::Streams::Positi
   }
 }
 
+/// A removal leaves no stored sequence that could reject older offsets, so those that are pending
+/// are dropped with it. Returns whether there were any.
+bool DropSuperseded(const node::Streams::Positions& committed, OpenPositions& open) {
+  const auto superseded = [&committed](const auto& one) {
+    const auto found = committed.find(one.first);
+    return found != committed.end() && found->second.offset < 0 &&
+           found->second.sequence > one.second.sequence;
+  };
+  std::size_t dropped = 0;
+  for (auto& [producer, pending] : open) dropped += std::erase_if(pending.second, superseded);
+  return dropped > 0;
+}
+
+Task<KafkaError> DropSupersededInRow(node::Streams* streams, std::string name,
+                                     const node::Streams::Positions* committed, Instant deadline) {
+  for (int tries = 0; tries < kTries; ++tries) {
+    const auto row = co_await streams->ReadGroup(name, deadline);
+    if (!row) co_return CoordinatorErrorOf(row.error());
+    auto open = DecodePositions(row->value);
+    if (!open) break;
+    if (!DropSuperseded(*committed, *open)) co_return KafkaError::kNone;
+    const auto written =
+        co_await streams->WriteGroup(name, {row->version, Encode(*open)}, deadline);
+    if (written) co_return KafkaError::kNone;
+    if (written.error().code != ErrorCode::kContended)
+      co_return CoordinatorErrorOf(written.error());
+  }
+  co_return KafkaError::kCoordinatorNotAvailable;
+}
+
 /// Keeps an ID in a set until it is destroyed, so also if its task is cancelled.
 class Membership {
  public:
@@ -349,7 +379,6 @@ Task<KafkaError> Transactions::Keep(std::string group, Producer producer,
 /// repeated or delayed commit from undoing a later one.
 Task<KafkaError> Transactions::Release(std::string group, const Row* decided, Instant deadline) {
   const Producer producer = decided->transaction.producer;
-  bool must_commit = decided->transaction.commits();
   const std::string name = RowOfPositions(group);
   for (int tries = 0; tries < kTries; ++tries) {
     const auto row = co_await streams_.ReadGroup(name, deadline);
@@ -363,15 +392,18 @@ Task<KafkaError> Transactions::Release(std::string group, const Row* decided, In
     if (!current) co_return current.error();
     if (current->version != decided->version) co_return KafkaError::kConcurrentTransactions;
     if (!Coordinates(decided->id)) co_return KafkaError::kNotCoordinator;
-    if (std::exchange(must_commit, false) && kept->second.first == producer.epoch) {
+    auto [epoch, offsets] = std::move(kept->second);
+    open->erase(kept);
+    const bool commits = decided->transaction.commits() && epoch == producer.epoch;
+    if (commits) DropSuperseded(offsets, *open);
+    if (commits && tries == 0) {
       // Nothing may suspend between this and the commit, which looks the topics up by name.
-      const Status dropped = co_await DropDeletedTopics(&streams_, &kept->second.second, deadline);
+      const Status dropped = co_await DropDeletedTopics(&streams_, &offsets, deadline);
       if (!dropped) co_return CoordinatorErrorOf(dropped.error());
       const Status committed =
-          co_await streams_.CommitPositions(group, std::move(kept->second.second), deadline);
+          co_await streams_.CommitPositions(group, std::move(offsets), deadline);
       if (!committed) co_return CoordinatorErrorOf(committed.error());
     }
-    open->erase(kept);
     const auto written =
         co_await streams_.WriteGroup(name, {row->version, Encode(*open)}, deadline);
     if (written) co_return KafkaError::kNone;
@@ -381,16 +413,31 @@ Task<KafkaError> Transactions::Release(std::string group, const Row* decided, In
   co_return KafkaError::kConcurrentTransactions;
 }
 
-Task<Transactions::Answer<std::set<node::StreamPartition>>> Transactions::Undecided(
-    std::string group, Instant deadline) {
-  const auto row = co_await streams_.ReadGroup(RowOfPositions(group), deadline);
+Task<Transactions::Answer<std::set<node::StreamPartition>>> PendingPartitions(
+    node::Streams* streams, std::string group, Instant deadline) {
+  const auto row = co_await streams->ReadGroup(RowOfPositions(group), deadline);
   if (!row) co_return std::unexpected(CoordinatorErrorOf(row.error()));
-  const auto open = DecodePositions(row->value);
+  auto open = DecodePositions(row->value);
   if (!open) co_return std::unexpected(KafkaError::kCoordinatorNotAvailable);
-  std::set<node::StreamPartition> undecided;
-  for (const auto& [producer, kept] : *open)
-    for (const auto& [partition, position] : kept.second) undecided.insert(partition);
-  co_return undecided;
+  std::set<node::StreamPartition> partitions;
+  for (auto& [producer, pending] : *open) {
+    const Status dropped = co_await DropDeletedTopics(streams, &pending.second, deadline);
+    if (!dropped) co_return std::unexpected(CoordinatorErrorOf(dropped.error()));
+    for (const auto& [partition, position] : pending.second) partitions.insert(partition);
+  }
+  co_return partitions;
+}
+
+Task<KafkaError> CommitOffsets(node::Streams* streams, std::string group,
+                               node::Streams::Positions offsets, Instant deadline) {
+  if (std::ranges::any_of(offsets, [](const auto& one) { return one.second.offset < 0; })) {
+    const KafkaError error =
+        co_await DropSupersededInRow(streams, RowOfPositions(group), &offsets, deadline);
+    if (error != KafkaError::kNone) co_return error;
+  }
+  const Status committed =
+      co_await streams->CommitPositions(std::move(group), std::move(offsets), deadline);
+  co_return committed ? KafkaError::kNone : CoordinatorErrorOf(committed.error());
 }
 
 // ---- what is left behind

@@ -66,9 +66,6 @@ class Transactions {
   runtime::Task<KafkaError> Keep(std::string group, Producer producer,
                                  node::Streams::Positions positions, bool sequenced,
                                  Instant deadline);
-  /// Partitions of whose positions nobody knows yet.
-  runtime::Task<Answer<std::set<node::StreamPartition>>> Undecided(std::string group,
-                                                                   Instant deadline);
 
  private:
   struct Row {
@@ -100,5 +97,13 @@ class Transactions {
   std::deque<std::string> unswept_;  // transactional IDs, of the pass under way
   runtime::Scope scope_;             // last
 };
+
+/// The partitions for which open transactions have sent offsets of the group.
+runtime::Task<Transactions::Answer<std::set<node::StreamPartition>>> PendingPartitions(
+    node::Streams* streams, std::string group, Instant deadline);
+/// Commits offsets outside a transaction. A negative one also removes what is pending for its
+/// partition.
+runtime::Task<KafkaError> CommitOffsets(node::Streams* streams, std::string group,
+                                        node::Streams::Positions offsets, Instant deadline);
 
 }  // namespace coterie::door::kafka

@@ -33,8 +33,7 @@ class TransactionsTest : public DoorTest {
   TransactionsTest() {
     Start();
     KafkaClient client = Connect();
-    client.Ask(2, CreateTopicsRequest{
-                      .topics = {{.name = "t", .num_partitions = 2, .replication_factor = 1}}});
+    CreateTopic(client);
   }
 
   static constexpr std::uint16_t kTransactional = 0x10;
@@ -81,6 +80,16 @@ class TransactionsTest : public DoorTest {
                                    .producer_epoch = producer.producer_epoch};
     request.topics.push_back({"t", {{.partition_index = 0, .committed_offset = offset}}});
     EXPECT_EQ(client.Ask(3, request)->topics.at(0).partitions.at(0).error_code, 0);
+  }
+  static void CommitPlainly(KafkaClient& client, std::int64_t offset) {
+    OffsetCommitRequest request{.group_id = "g"};
+    request.topics.push_back({.name = "t", .partitions = {{.committed_offset = offset}}});
+    EXPECT_EQ(client.Ask(7, request)->topics.at(0).partitions.at(0).error_code, 0);
+  }
+  static std::int16_t CreateTopic(KafkaClient& client) {
+    const CreateTopicsRequest request{
+        .topics = {{.name = "t", .num_partitions = 2, .replication_factor = 1}}};
+    return client.Ask(2, request)->topics.at(0).error_code;
   }
   /// The negative error code if there is one.
   static std::int64_t StablePosition(KafkaClient& client) {
@@ -378,14 +387,60 @@ TEST_F(TransactionsTest, TheOffsetThatWasSentLastWins) {
     EXPECT_EQ(StablePosition(client), base + 1);
   }
   AddPosition(client, early, 40);
-  OffsetCommitRequest plain{.group_id = "g"};
-  plain.topics.push_back({.name = "t", .partitions = {{.committed_offset = 30}}});
-  EXPECT_EQ(client.Ask(7, plain)->topics.at(0).partitions.at(0).error_code, 0);
+  CommitPlainly(client, 30);
   EXPECT_EQ(End(client, early, true), "NONE");
   EXPECT_EQ(StablePosition(client), 30);
   AddPosition(client, early, 2);
   EXPECT_EQ(End(client, early, true), "NONE");
   EXPECT_EQ(StablePosition(client), 2);
+}
+
+// The expected values of the next three tests are those of Kafka 4.1.
+TEST_F(TransactionsTest, ANegativeOffsetIsOrderedLikeAnyOther) {
+  KafkaClient client = Connect();
+  const auto early = Begin(client, "x"), late = Begin(client, "y");
+  for (const auto& [first, last] : {std::pair{-1, 20}, std::pair{10, -1}}) {
+    AddPosition(client, early, first);
+    CommitPlainly(client, last);
+    EXPECT_EQ(End(client, early, true), "NONE");
+    EXPECT_EQ(StablePosition(client), last);
+
+    AddPosition(client, early, first, "x");
+    AddPosition(client, late, last, "y");
+    EXPECT_EQ(End(client, late, true, "y"), "NONE");
+    EXPECT_EQ(End(client, early, true, "x"), "NONE");
+    EXPECT_EQ(StablePosition(client), last);
+  }
+}
+
+TEST_F(TransactionsTest, DeletingOffsetsOrTheGroupDeletesPendingOffsets) {
+  KafkaClient client = Connect();
+  const auto producer = Begin(client);
+  for (const bool whole_group : {false, true}) {
+    for (const bool has_committed : {false, true}) {
+      AddPosition(client, producer, 10);
+      if (has_committed) CommitPlainly(client, 20);
+      if (whole_group) {
+        const DeleteGroupsRequest request{.groups_names = {"g"}};
+        EXPECT_EQ(client.Ask(2, request)->results.at(0).error_code, 0);
+      } else {
+        OffsetDeleteRequest request{.group_id = "g"};
+        request.topics.push_back({.name = "t", .partitions = {{.partition_index = 0}}});
+        EXPECT_EQ(client.Ask(0, request)->error_code, 0);
+      }
+      EXPECT_EQ(StablePosition(client), -1);
+      EXPECT_EQ(End(client, producer, true), "NONE");
+      EXPECT_EQ(StablePosition(client), -1);
+    }
+  }
+}
+
+TEST_F(TransactionsTest, ATopicThatIsDeletedAtAnotherNodeCanBeCreatedAndHasNoPendingOffsets) {
+  KafkaClient client = Connect();
+  AddPosition(client, Begin(client), 10);
+  streams.removed_elsewhere = {"t"};
+  EXPECT_EQ(CreateTopic(client), 0);
+  EXPECT_EQ(StablePosition(client), -1);
 }
 
 TEST_F(TransactionsTest, ACoordinatorThatIsReplacedBeforeItHasFinishedSendsTheProducerOn) {

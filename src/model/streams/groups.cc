@@ -128,7 +128,7 @@ Result<Reply> Applier::Run(CommitPositions& commit, LogIndex index, std::uint64_
     std::string key = group + layout::PartitionName(position.partition());
     if (position.sequence() == kNewest) {
       position.set_sequence(index.value << kPendingBits);
-    } else if (position.sequence() != 0 && position.offset() >= 0) {
+    } else if (position.sequence() != 0) {
       COT_ASSIGN(const auto stored, Get<Position>(key));
       if (stored && stored->sequence() >= position.sequence()) continue;
     }

@@ -381,6 +381,7 @@ TEST_P(StreamCleanupScenario, ACommitSkipsOffsetsThatAreOlderThanTheStoredOne) {
   EXPECT_EQ(commit(5, first + 1).offset, 5);
   EXPECT_EQ(commit(6, Streams::Position::kNewest).offset, 6);
   EXPECT_EQ(commit(7, first + 1000).offset, 6);
+  EXPECT_EQ(commit(-1, first).offset, 6);
   EXPECT_EQ(commit(8, 0).offset, 8);
   EXPECT_EQ(commit(-1, 1).offset, -1);
 }

@@ -40,6 +40,7 @@ class MemoryStreams final : public node::Streams {
   Duration commit_takes{};        ///< the next call of CommitPositions
   int faster = 0;                 ///< others that write a row first, so many times
   std::vector<std::pair<std::string, bool>> ended;  ///< transactions: where, and how
+  std::vector<std::string> removed_elsewhere;       ///< streams that CatchUp finds gone
   std::set<std::uint64_t> decisions{};              ///< by which they did
   int fetches = 0;                                  ///< so far
   std::vector<node::StreamInfo> elsewhere{};        ///< what another node has made
@@ -98,6 +99,7 @@ class MemoryStreams final : public node::Streams {
   Task<Status> CatchUp(Instant) override {
     co_await runtime::Yield(world_.executor());
     if (fails) co_return std::unexpected(*fails);
+    for (const std::string& name : std::exchange(removed_elsewhere, {})) streams_.erase(name);
     for (node::StreamInfo& stream : std::exchange(elsewhere, {})) streams_[stream.name] = stream;
     co_return Ok();
   }
@@ -248,8 +250,7 @@ class MemoryStreams final : public node::Streams {
       const auto stored = positions_[group].find(partition);
       if (position.sequence == Position::kNewest) {
         position.sequence = commits_ << 16U;
-      } else if (position.sequence != 0 && position.offset >= 0 &&
-                 stored != positions_[group].end() &&
+      } else if (position.sequence != 0 && stored != positions_[group].end() &&
                  stored->second.sequence >= position.sequence) {
         continue;
       }
