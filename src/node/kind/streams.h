@@ -201,7 +201,7 @@ class Streams {
     std::int64_t committed_ms = 0;
     /// Orders the offsets of a partition by when they were sent, from format version 12. A commit
     /// skips one whose sequence is not above the stored one. kNewest is given the next sequence,
-    /// with a gap for pending offsets. A removal, and 0 for an unknown order, are never skipped.
+    /// with a gap for pending offsets. 0 stands for an unknown order, and is never skipped.
     std::uint64_t sequence = kNewest;
   };
   using Positions = std::map<StreamPartition, Position>;
