@@ -12,6 +12,7 @@ from test_runner.results import Result, Status
 TAIL_LINES, TAIL_LINES_MIN, TAIL_COLUMNS = 60, 5, 300  # the failed tests share TAIL_LINES in the summary
 FAILURE_LINES = 400  # printed when a test fails
 FAILED_CASES_MAX = 3
+FAILURE_PREFIXES = ("FAILED ", "[  FAILED  ]", "COTERIE ASSERTION FAILED", "COTERIE SIMULATION TRAP")
 
 
 def print_section(title: str, lines: Iterable[str]) -> None:
@@ -45,7 +46,7 @@ class Report:
 
     def failed_cases(self, name: str) -> list[str]:
         """The first few, each with the line that says why it failed."""
-        lines = (line for line in self.tail(name, FAILURE_LINES) if line.startswith(("FAILED ", "[  FAILED  ]")))
+        lines = (line for line in self.tail(name, FAILURE_LINES) if line.startswith(FAILURE_PREFIXES))
         return list(dict.fromkeys(lines))[:FAILED_CASES_MAX]
 
     def add(self, result: Result, left: int) -> None:
