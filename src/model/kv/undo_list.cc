@@ -5,6 +5,7 @@
 
 #include "base/assert.h"
 #include "base/knob.h"
+#include "model/kv/checkpoint.h"
 #include "model/kv/command_options.h"
 #include "model/kv/minitransaction.h"
 #include "model/kv/mutants.h"
@@ -71,14 +72,13 @@ void AppendDraft(std::string& items, Draft& draft, bool resident_format) {
   AppendItem(items, item);
 }
 
-/// What a forgotten undo would leave behind.
-void KeepUncommitted(ResidentTable& table, const Draft& draft) {
-  struct NoPins final : VersionPins {
-    bool Holds(const ResidentVersion&, Revision) const override { return false; }
-  };
+/// What a forgotten undo would leave behind. It replaces a version at the same revision, so it must
+/// wait for a checkpoint, whose image points to that version.
+void KeepUncommitted(StoreState& state, const Draft& draft) {
   const Head head = draft.record->head();
-  if (!draft.live || !head.live()) return;
-  table.Change(*draft.record, head, head.WithValue(draft.value), draft.value, NoPins());
+  if (!draft.live || !head.live() || state.checkpoint) return;
+  state.table->Change(*draft.record, head, head.WithValue(draft.value), draft.value,
+                      StorePins(state, /*current=*/false));
 }
 
 }  // namespace
@@ -222,7 +222,7 @@ void UndoLists::Recycle(List& list) {
 void UndoLists::UndoNewest(bool keeps_writes) {
   for (const auto& draft : lists_.back().drafts) {
     if (draft->record == nullptr) continue;
-    if (keeps_writes) KeepUncommitted(*state_->table, *draft);
+    if (keeps_writes) KeepUncommitted(*state_, *draft);
     Unlink(*draft);
   }
   Recycle(lists_.back());
