@@ -115,7 +115,8 @@ KeyspaceView JudgeShards(const Json& declared, const Evidence& evidence) {
     view = JudgePlaced(placed, evidence);
   }
   JudgeLogs(LogsOf(view.name, evidence), view);
-  JudgeReplaced(declared, placed, view);
+  if (kind == nullptr || kind->agreement != keyspace::Agreement::kLog)
+    JudgeReplaced(declared, placed, view);
   // A Raft group is judged by its own voters, which follow a raised replica count only later.
   if (view.served && view.replicas < placed.replicas) {
     view.healthy = false;

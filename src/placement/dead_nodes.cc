@@ -14,6 +14,19 @@
 #include "placement/data_centers.h"
 
 namespace coterie::placement {
+namespace {
+
+/// Whether the shard may still depend on a replica that the planner drops.
+bool IsStillNeeded(const keyspace::Promise& promise, const ShardReplica& replica) {
+  const keyspace::Traits& traits = keyspace::TraitsOf(promise);
+  // A Raft leader gives a joining replica its vote before the map learns of it.
+  if (traits.membership == keyspace::Membership::kLog) return replica.phase == Phase::kJoining;
+  if (!DropsDeadReplicas(promise) || traits.agreement != keyspace::Agreement::kNone) return false;
+  // The mark is not checked, because the node may have cleared it since the change was planned.
+  return replica.phase == Phase::kActive || (replica.phase == Phase::kLeaving && !replica.ready);
+}
+
+}  // namespace
 
 bool IsMarkedDead(const ClusterMap& map, NodeId node) {
   const auto found = map.nodes.find(node);
@@ -53,16 +66,10 @@ bool CanReplaceDead(const ClusterMap& map, const keyspace::Promise& promise,
 void RecordReplaced(const ClusterMap& map, Shard& shard, std::span<const ShardReplica> next) {
   const auto stays = [next](NodeId node) { return RangeContains(next, node, &ShardReplica::node); };
   std::erase_if(shard.replaced, stays);
+  if (!HasFeature(map.active_version, Feature::kDeadNodes)) return;
   const keyspace::Promise& promise = map.KeyspaceOf(shard.id)->promise;
-  if (!HasFeature(map.active_version, Feature::kDeadNodes) || !DropsDeadReplicas(promise) ||
-      keyspace::TraitsOf(promise).agreement != keyspace::Agreement::kNone) {
-    return;
-  }
-  // The mark is not checked, because the node may have cleared it since the change was planned.
   for (const ShardReplica& replica : shard.replicas) {
-    const bool may_have_writes =
-        replica.phase == Phase::kActive || (replica.phase == Phase::kLeaving && !replica.ready);
-    if (may_have_writes && !stays(replica.node) && map.nodes.contains(replica.node))
+    if (!stays(replica.node) && map.nodes.contains(replica.node) && IsStillNeeded(promise, replica))
       shard.replaced.push_back(replica.node);
   }
 }

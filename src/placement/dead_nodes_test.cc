@@ -99,6 +99,21 @@ TEST_F(DeadNodes, AreNotDrainedUntilTheirWritesAreGivenUp) {
   EXPECT_GT(shards().front().epoch, before);
 }
 
+TEST_F(DeadNodes, KeepAJoiningRaftReplicaUntilItHasNoVote) {
+  Begin({.replication = Replication::kRaft});
+  map.nodes[NodeId(1)].draining = true;
+  EXPECT_EQ(Trace(/*reports=*/false), "n1 n2 n3 n4+; ");
+  Mark(4);
+  EXPECT_EQ(Trace(/*reports=*/false), "n1 n2 n3; ");
+  Mark(4, false);
+  EXPECT_EQ(Trace(), "");
+  const Shard waiting = shards().front();
+  EXPECT_EQ(waiting.replaced, std::vector{NodeId(4)});
+  EXPECT_TRUE(ApplyReport(map, waiting.id, waiting.epoch, NodeId(4)));
+  EXPECT_EQ(Trace(), "n1 n2 n3 n4+; n1- n2 n3 n4; n2 n3 n4; ");
+  EXPECT_TRUE(shards().front().replaced.empty());
+}
+
 TEST_F(DeadNodes, StayWhileTooFewOthersAreUp) {
   load.nodes[NodeId(2)].unreachable = true;
   Begin({.replication = Replication::kRaft});

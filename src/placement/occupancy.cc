@@ -186,7 +186,7 @@ std::optional<Rank> Occupancy::TargetFor(const ShardDraft& draft, std::span<cons
 }
 
 bool Occupancy::StartMove(ShardDraft& draft, NodeId from, NodeId to) {
-  // A joining replica starts empty, so a replaced one must first hand over its writes.
+  // A joining replica starts empty, so a replaced one must first hand over its writes or its vote.
   if (topology_.IsDead(to) || std::ranges::count(draft.shard->replaced, to) != 0) return false;
   if (!HasFreeSlot(to) || (from != NodeId() && !HasFreeSlot(from))) return false;
   draft.replicas.push_back({.node = to, .phase = Phase::kJoining, .replaces = from});

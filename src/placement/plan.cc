@@ -513,7 +513,7 @@ bool IsAsked(const ClusterMap& map, const Shard& shard, const ShardReplica& repl
 bool ApplyReport(ClusterMap& map, ShardId shard_id, Epoch epoch, NodeId node) {
   Shard* shard = map.EditShard(shard_id);
   if (shard == nullptr || shard->epoch != epoch) return false;
-  if (std::erase(shard->replaced, node) != 0) {  // it has handed over its writes
+  if (std::erase(shard->replaced, node) != 0) {  // it has handed over its writes or its vote
     ++shard->epoch;
     return true;
   }

@@ -262,6 +262,36 @@ TEST(Regions, NonVotersServeStaleReadsAndNoWriteWaitsForThem) {
     EXPECT_TRUE(cluster.Has(at, "near", "k", "v", "COTERIE READ eventual"));
 }
 
+/// The only replica is on its way to dc2 when the placement changes again.
+void RunAbandonedMove(const std::string& kind, Duration delay) {
+  SCOPED_TRACE(fmt::format("{} after {} ms", kind, delay / 1ms));
+  RegionCluster cluster(1, "123");
+  cluster.Insist("POST", "/keyspaces",
+                 R"({"name":"k","replicas":1,"confine_to":"dc1",)" + kind + "}");
+  cluster.AwaitSettled("k");
+  cluster.Await("a write", [&] { return cluster.Set(NodeId(1), "k", "key", "kept"); });
+  ASSERT_FALSE(::testing::Test::HasFailure());
+  const ShardId shard = cluster.map()->Find("k")->shards.front().id;
+  cluster.Insist("POST", "/keyspaces/k", R"({"confine_to":"dc2"})");
+  cluster.nodes().sim().RunFor(delay);
+  cluster.Insist("POST", "/keyspaces/k", R"({"confine_to":"dc3"})");
+  cluster.AwaitSettled("k");
+  cluster.Await("the other nodes drop their replicas", [&] {
+    return cluster.ReplicaOn(NodeId(1), shard) == nullptr &&
+           cluster.ReplicaOn(NodeId(2), shard) == nullptr;
+  });
+  EXPECT_TRUE(cluster.Has(NodeId(3), "k", "key", "kept"));
+  EXPECT_TRUE(cluster.Set(NodeId(3), "k", "key", "new"));
+}
+
+TEST(Regions, AnAbandonedMoveKeepsTheQuorum) {
+  for (const char* kind : {R"("replication":"raft")", R"("partition":"range")",
+                           R"("replication":"primary","ack":"async")"}) {
+    for (Duration delay = 0ms; delay < 1500ms && !HasFailure(); delay += 150ms)
+      RunAbandonedMove(kind, delay);
+  }
+}
+
 void RunConfinedChanges(std::uint64_t seed) {
   RegionCluster cluster(seed, "11112233");
   const std::vector<std::string> names{"log", "ranges", "cells", "registers"};

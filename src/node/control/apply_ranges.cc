@@ -28,9 +28,11 @@ bool HasWork(const ControlData& data, ShardId shard) {
 
 /// All its replicas are where they are to be.
 bool IsAtRest(const ControlData& data, const Shard& shard) {
-  return std::ranges::all_of(shard.replicas, [&](const ShardReplica& replica) {
-    return replica.phase == placement::Phase::kActive && data.map.nodes.contains(replica.node);
-  });
+  return shard.replaced.empty() &&
+         std::ranges::all_of(shard.replicas, [&](const ShardReplica& replica) {
+           return replica.phase == placement::Phase::kActive &&
+                  data.map.nodes.contains(replica.node);
+         });
 }
 
 ControlOutcome Split(ControlData& data, Keyspace& keyspace, placement::ShardList::Iterator left,

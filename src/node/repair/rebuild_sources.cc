@@ -31,13 +31,16 @@ bool MayBeStoredIn(const keyspace::Traits& kind, const Stores& stores) {
 /// "": the replica on `node` can recover from so many others.
 std::string_view ObstacleToRebuild(const keyspace::Traits& kind, const placement::Shard& shard,
                                    NodeId node, std::size_t others, bool replaced) {
-  const bool votes = std::ranges::count(shard.replicas, node, &placement::ShardReplica::node) != 0;
+  const bool votes =
+      std::ranges::count(shard.replicas, node, &placement::ShardReplica::node) != 0 ||
+      std::ranges::count(shard.replaced, node) != 0;
+  const std::size_t voters_max = shard.replicas.size() + shard.replaced.size();
   if (others == 0) {
     const bool alone = shard.id != kMainShard && shard.replicas.size() == 1 &&
                        shard.non_voters.empty();  // it then goes on from its own files
     return alone && !replaced ? "" : "has no other replica";
   }
-  if (kind.agreement == keyspace::Agreement::kLog && votes && 2 * others <= shard.replicas.size()) {
+  if (kind.agreement == keyspace::Agreement::kLog && votes && 2 * others <= voters_max) {
     return "has no majority without this node";
   }
   if (kind.appointed && shard.leadership.in_sync == std::vector{node}) {

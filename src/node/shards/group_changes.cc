@@ -60,8 +60,11 @@ bool ConcernsAllGroups(const ControlData& before, const ControlData& after) {
   });
 }
 
-bool IsMoving(const placement::ShardReplica& replica) {
-  return replica.phase != placement::Phase::kActive && !replica.ready;
+/// Whether the map waits for a report of the shard's leader.
+bool IsMoving(const placement::Shard& shard) {
+  return !shard.replaced.empty() || std::ranges::any_of(shard.replicas, [](const auto& replica) {
+    return replica.phase != placement::Phase::kActive && !replica.ready;
+  });
 }
 
 /// A shard of a keyspace that is at its quota takes nothing that adds data.
@@ -233,10 +236,7 @@ void RaftGroups::Configure(ShardId shard) {
     kv::UseResidentFormat(group.kv()->store());
   }
   ApplySettings(group, keyspace->promise, *control_state_.policy());
-  if (shard != kMainShard &&
-      std::ranges::any_of(keyspace->shards.Find(shard)->replicas, IsMoving)) {
-    moving_.insert(shard);
-  }
+  if (shard != kMainShard && IsMoving(*keyspace->shards.Find(shard))) moving_.insert(shard);
 }
 
 void RaftGroups::UpdateQuotaConditions(const placement::ClusterMap& map) {
@@ -253,8 +253,7 @@ std::vector<RaftGroups::Move> RaftGroups::FinishedMoves() {
   const placement::ClusterMapPtr map = control_state_.map();
   std::erase_if(moving_, [&](ShardId id) {
     const placement::Shard* const shard = map->FindShard(id);
-    return shard == nullptr || !groups_.contains(id) ||
-           std::ranges::none_of(shard->replicas, IsMoving);
+    return shard == nullptr || !groups_.contains(id) || !IsMoving(*shard);
   });
   std::vector<Move> moves;
   for (const ShardId id : moving_) {
@@ -267,12 +266,15 @@ std::vector<RaftGroups::Move> RaftGroups::FinishedMoves() {
     const auto counts = [&](NodeId node) {
       return !replica.core().quiesced() && std::ranges::find(in_sync, node) != in_sync.end();
     };
+    const auto has_left = [&](NodeId node) { return !raft::IsVoter(now, node) && !counts(node); };
     for (const placement::ShardReplica& placed : shard->replicas) {
-      const bool votes = raft::IsVoter(now, placed.node);
-      const bool joined = placed.phase == placement::Phase::kJoining && votes;
-      const bool left =
-          placed.phase == placement::Phase::kLeaving && !votes && !counts(placed.node);
+      const bool joined =
+          placed.phase == placement::Phase::kJoining && raft::IsVoter(now, placed.node);
+      const bool left = placed.phase == placement::Phase::kLeaving && has_left(placed.node);
       if (!placed.ready && (joined || left)) moves.push_back({id, shard->epoch, placed.node});
+    }
+    for (const NodeId node : shard->replaced) {
+      if (has_left(node)) moves.push_back({id, shard->epoch, node});
     }
   }
   return moves;
