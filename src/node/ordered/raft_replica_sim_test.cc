@@ -61,6 +61,21 @@ TEST(RaftReplica, ReadBarrierOnAFollower) {
   }
 }
 
+TEST(RaftReplica, AFollowerAcceptsALateReadIndex) {
+  NodeCluster cluster(2, 3);
+  cluster.StartAll();
+  const NodeId leader = cluster.AwaitLeader();
+  const NodeId follower = cluster.Other(leader);
+  ASSERT_TRUE(cluster.ReadBarrier(follower).has_value());
+  const Duration delay = cluster.node(follower)->config().election_timeout * 3 / 2;
+  cluster.sim().SetLink(cluster.handle(follower), cluster.handle(leader),
+                        {.delay_min = delay, .delay_max = delay});
+  ASSERT_TRUE(cluster.Put(leader, "k", "v").has_value());
+  const Status read = cluster.ReadBarrier(follower, 30s);
+  ASSERT_TRUE(read.has_value()) << Describe(read.error());
+  EXPECT_EQ(cluster.Value(follower, "k"), "v");
+}
+
 // Where nobody waits, reads or watches, what is committed is applied a little later, together; who
 // looks, and who watches, sees it at once.
 TEST(RaftReplica, GathersWhatNobodyWaitsFor) {

@@ -11,11 +11,22 @@
 #include "node/host/mutants.h"
 #include "node/ordered/raft_replica.h"
 #include "resilience/backoff.h"
+#include "runtime/scope.h"
 #include "runtime/span.h"
+#include "runtime/sync.h"
 
 namespace coterie::node {
 
 using runtime::Waits;
+
+namespace {
+
+runtime::Task<void> SetToResultOf(runtime::Task<Result<std::string>> call,
+                                  runtime::Slot<Result<std::string>>* slot) {
+  slot->Set(co_await std::move(call));
+}
+
+}  // namespace
 
 struct RaftReplica::ReadRound {
   explicit ReadRound(runtime::Executor& executor) : done(executor), asked(executor) {}
@@ -159,12 +170,20 @@ runtime::Task<Result<LogIndex>> RaftReplica::AskReadIndex(Instant deadline) {
     auto local = co_await LocalReadIndex(deadline);
     co_return local;
   }
-  // A lost question is asked again soon, with a new number: an old answer must not serve it.
-  const Instant try_until = std::min(deadline, world_.Now() + options_.raft.election_timeout);
-  auto answer = co_await CallLeader(Method::kReadIndex, {}, try_until);
-  if (!answer) co_return std::unexpected(std::move(answer.error()));
+  // The question may be lost, so it is repeated soon. It may also be only slow, so each one stays
+  // open: all were sent after the round's callers called, and the first answer serves them.
+  runtime::Slot<Result<std::string>> first(world_.executor());
+  runtime::Scope questions;
+  std::optional<Result<std::string>> answer;
+  while (!answer) {
+    questions.Spawn(SetToResultOf(CallLeader(Method::kReadIndex, {}, deadline), &first));
+    const Instant again = world_.Now() + options_.raft.election_timeout;
+    answer = co_await first.WaitUntil(std::min(again, deadline));
+    if (!answer && again >= deadline) co_return Fail(ErrorCode::kTimedOut, "read index");
+  }
+  if (!*answer) co_return std::unexpected(std::move(answer->error()));
   peer::ReadIndexAnswer parsed;
-  if (!parsed.ParseFromString(*answer)) co_return Fail(ErrorCode::kMalformed, "read index");
+  if (!parsed.ParseFromString(**answer)) co_return Fail(ErrorCode::kMalformed, "read index");
   co_return LogIndex(parsed.index());
 }
 
