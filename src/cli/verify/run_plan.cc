@@ -418,6 +418,7 @@ void ClaimService(PlannedWorkload& planned) {
   claim.service = planned.workload.service;
   claim.direct = (single_key || checker == "list-append") &&
                  (door == "redis" || door == "etcd" || door == "postgres" || door == "cql");
+  claim.locks_tables = planned.type->name == "sql-migration";
   claim.prompt = door == "redis" && checker == "register";
   if (!claim.prompt || !planned.level || !planned.target.keyspace) return;
   // A replica of a log serves these levels without contacting other nodes.

@@ -97,6 +97,8 @@ class NodeSide {
     return most;
   }
 
+  bool closed() const { return closed_; }
+
   bool LostLeader() const { return !std::ranges::includes(reached_, placement_.leaders); }
 
  private:
@@ -285,7 +287,7 @@ std::vector<Observation> ObserveFault(const check::Trace& trace, const ServiceCl
     const Service::Need need = writes ? claim.service.writes : claim.service.reads;
     Observation seen{.fault = period.fault, .node = node->second, .writes = writes};
     if (period.fault.delay_ns > 0) all.push_back(ObserveRoundTrips(seen, calls));
-    if (side.MustServe(need, writes)) {
+    if (side.MustServe(need, writes) && (side.closed() || !claim.locks_tables)) {
       seen.reachable = side.FewestReachable();
       seen.leader_lost = side.LostLeader();
       all.push_back(window.Await(seen, calls, WasServed, kLeaseRemainder, "served no"));

@@ -51,6 +51,9 @@ struct ServiceClaim {
   bool direct = false;
   /// The protocol reports a missing quorum at once, instead of retrying until a deadline.
   bool prompt = false;
+  /// Its transactions lock whole tables. A node that reaches only some of the leaders keeps its
+  /// locks until its requests time out, so in a bridge or a ring it can block all other nodes.
+  bool locks_tables = false;
 };
 
 /// What one node did about one of its duties in one fault.

@@ -226,6 +226,10 @@ TEST(GuaranteeAvailability, DutiesFollowTheQuorums) {
   raft.fault.cut = {{"n1", "n3"}};
   EXPECT_EQ(raft.NodesWith(kServe), "n2");
   EXPECT_EQ(raft.NodesWith(kWithhold), "");
+  raft.claim.locks_tables = true;
+  EXPECT_EQ(raft.NodesWith(kServe), "");
+  raft.fault.cut.emplace_back("n1", "n2");
+  EXPECT_EQ(raft.NodesWith(kServe), "n2n3");
   raft.fault.cut.clear();
   raft.fault.stopped = {"n1", "n2"};
   EXPECT_EQ(raft.NodesWith(kServe), "");
