@@ -339,6 +339,26 @@ TEST(TableLocks, AWriterThatPassesALostLockIsNotLost) {
   }
 }
 
+TEST(TableLocks, ARowWithANewerColumnIsNotTakenForDamage) {
+  for (const char* const fault : {"cut", "v11"}) {
+    for (const auto& [statement, answer] :
+         {std::pair("BEGIN; UPDATE t SET v = v + 1", "40001"),
+          std::pair("BEGIN; TABLE t FOR UPDATE", "40001"),
+          std::pair("BEGIN; INSERT INTO t VALUES (1, 0) ON CONFLICT (id) DO UPDATE SET v = t.v + 1",
+                    "40001"),
+          std::pair("SELECT w.v FROM t w FOR UPDATE", "10")}) {
+      EXPECT_EQ(PlayTableLocks({{0, fault},
+                                {0, "BEGIN; ALTER TABLE t ADD w int; UPDATE t SET w = v"},
+                                {1, statement, "..."},
+                                {0, "COMMIT"},
+                                {1, "wait"},
+                                {1, "", answer}}),
+                "")
+          << fault << ": " << statement;
+    }
+  }
+}
+
 TEST(TableLocks, NoNullPassesAConstraintThatIsDroppedAndSetAgain) {
   for (const char* const fault : {"cut", "v11"}) {
     EXPECT_EQ(PlayTableLocks({{0, "ALTER TABLE t ALTER v SET NOT NULL"},

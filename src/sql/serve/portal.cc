@@ -41,6 +41,18 @@ bool MayHaveMissedRefresh(const Statement& statement, const Work* work, const Sq
   });
 }
 
+/// A statement that has passed a lost table lock can meet a row with a column that it does not
+/// know. It cannot decode that row, but the row is not damaged.
+Task<bool> MayHaveMetNewColumn(SessionState* session) {
+  const CatalogPtr known = session->schema_locks->base();
+  const SqlResult<CatalogPtr> latest = co_await session->database.LatestCatalog(session);
+  if (!latest) co_return false;
+  co_return std::ranges::any_of((*latest)->TablesChangedSince(*known), [](const auto& change) {
+    const auto& [was, is] = change;
+    return was != nullptr && is != nullptr && is->types.size() > was->types.size();
+  });
+}
+
 bool WritesOnlyTemporaryTables(const Statement& statement) {
   return statement.has_plan() && !statement.has_effects &&
          std::ranges::all_of(statement.uses, [&](const auto& use) {
@@ -358,6 +370,10 @@ Task<SqlStatus> StatementPortal::Gather(std::size_t count) {
     const std::size_t want = std::min(count - (ready_.size() - ready_at_), kRowsAtOnce.value());
     execution_->FollowSettings();  // a SET may have come between two fetches
     SqlResult<Batch> next = co_await cursor_->Next(want);
+    if (!next && next.error().Is("XX001")) {
+      const bool outdated = co_await MayHaveMetNewColumn(&session_.state());
+      if (outdated) co_return TableHasChanged();
+    }
     if (!next) {
       next.error().message =
           execution_->context()->names->WithNames(std::move(next.error().message));
