@@ -168,11 +168,10 @@ class Scenario {
     co_await SendMany(&requests, 15, 3ms);
     while (faulty_) co_await SendMany(&requests, 1, 300ms);
     co_await SendMany(&requests, 10, 10ms);
-    const Instant settled = world_->Now() + kServerTimeout;
     while (!requests.empty()) co_await runtime::Sleep(world_->executor(), 20ms);
-    // A request whose node has died can still take effect elsewhere, until its deadline.
+    // A request can still take effect until its deadline, which in a pipeline begins with its turn.
     if (std::ranges::count(round_.calls, Call::End::kUnknown, &Call::end) > 0)
-      co_await runtime::SleepUntil(world_->executor(), settled);
+      co_await runtime::Sleep(world_->executor(), kServerTimeout);
     answered_ += std::ranges::count(round_.calls, Call::End::kAnswered, &Call::end);
   }
 
