@@ -62,6 +62,8 @@ FAULTS = """
 Each fault is tested in a simulated cluster of four nodes with one replica each, while clients of every node write and read.
 Independent checkers verify that every response satisfies its read level. The table shows which nodes serve reads during the fault:
 **all** running nodes, those that reach a **majority**, or **none** (reads are refused or time out).
+Above `eventual`, a local read needs a quorum if the replica lacks what the session has seen. That includes an asynchronous primary
+that has learned of its successor, and has discarded the writes that only it had.
 
 | Fault | Local reads | Quorum reads | What happens |
 |---|---|---|---|

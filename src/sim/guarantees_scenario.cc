@@ -201,7 +201,11 @@ void Hold(Run& run, Trouble trouble, const Machines& apart, const Machines& dead
       const bool answered = load.answered[at] >= since;
       const bool should = expected == Answered::kEverywhere ||
                           (expected == Answered::kWithMajority && !apart.contains(at));
-      if (answered == should) continue;
+      // A primary that hears of its successor discards writes, which its sessions may have seen.
+      const bool may_lack_seen = trouble == Trouble::kOneWayCut && apart.contains(at) &&
+                                 load.way->promise.ack == keyspace::Ack::kAsync &&
+                                 load.read.level != ReadLevel::kEventual;
+      if (answered == should || (should && may_lack_seen)) continue;
       run.problems.push_back(
           fmt::format("{}: n{} {}", load.name(), at + 1,
                       answered ? "answers, and cannot know" : "does not answer"));
