@@ -211,6 +211,15 @@ TEST(KeyspaceJudge, AReplacedNodeBlocksQuorumsOfAllReplicas) {
   }
 }
 
+TEST(KeyspaceJudge, NamesTheTargetOfAnAbandonedMove) {
+  const auto declared =
+      Json::Parse(R"({"name":"k","replication":"raft","shards":[{"replaced":[{"name":"n4"}],)"
+                  R"("replicas":[{"name":"n1","phase":"active"}]}],"promise":{"replicas":1}})");
+  const KeyspaceView view = JudgeShards(*declared, Evidence());
+  EXPECT_TRUE(view.sentence.contains("n4 may still vote")) << view.sentence;
+  EXPECT_FALSE(view.sentence.contains("node remove")) << view.sentence;
+}
+
 // Claim: the worst shard decides, and replicas that only join are not counted.
 TEST(KeyspaceJudge, ParsesTheMap) {
   const PlacedKeyspace keyspace = ParsePlacedKeyspace(*Json::Parse(

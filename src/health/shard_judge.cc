@@ -95,6 +95,18 @@ void JudgeReplaced(const Json& declared, const PlacedKeyspace& placed, KeyspaceV
       nodes, quorum_max);
 }
 
+/// The target of an abandoned move may still vote, although it is no longer among the replicas.
+void JudgeAbandonedMoves(const Json& declared, KeyspaceView& view) {
+  std::set<std::string> names;
+  for (const Json& shard : declared["shards"].items()) {
+    for (const Json& node : shard["replaced"].items()) names.insert(node["name"].Text());
+  }
+  if (names.empty()) return;
+  const std::string nodes = Listed({names.begin(), names.end()});
+  view.pending.push_back("ending an abandoned move to " + nodes);
+  view.sentence += fmt::format("; {} may still vote after an abandoned move", nodes);
+}
+
 }  // namespace
 
 KeyspaceView JudgeShards(const Json& declared, const Evidence& evidence) {
@@ -115,8 +127,11 @@ KeyspaceView JudgeShards(const Json& declared, const Evidence& evidence) {
     view = JudgePlaced(placed, evidence);
   }
   JudgeLogs(LogsOf(view.name, evidence), view);
-  if (kind == nullptr || kind->agreement != keyspace::Agreement::kLog)
+  if (kind != nullptr && kind->agreement == keyspace::Agreement::kLog) {
+    JudgeAbandonedMoves(declared, view);
+  } else {
     JudgeReplaced(declared, placed, view);
+  }
   // A Raft group is judged by its own voters, which follow a raised replica count only later.
   if (view.served && view.replicas < placed.replicas) {
     view.healthy = false;

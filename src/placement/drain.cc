@@ -2,12 +2,13 @@
 
 #include <algorithm>
 
+#include "base/contains.h"
 #include "keyspace/pbft.h"
 
 namespace coterie::placement {
 namespace {
 
-/// Requires: `shard` has a replica on `node`.
+/// Requires: `shard` has a replica on `node`, or lists it as replaced.
 DrainStep StepOf(const ClusterMap& map, const Keyspace& keyspace, const Shard& shard, NodeId node) {
   DrainStep step{.keyspace = keyspace.promise.name, .replicas = 1};
   if (keyspace::StaysPut(keyspace.promise, map.active_version)) {
@@ -15,7 +16,7 @@ DrainStep StepOf(const ClusterMap& map, const Keyspace& keyspace, const Shard& s
     return step;
   }
   const auto own = std::ranges::find(shard.replicas, node, &ShardReplica::node);
-  if (own->phase == Phase::kLeaving) {
+  if (own == shard.replicas.end() || own->phase == Phase::kLeaving) {
     step.wait = DrainWait::kHandOver;
     return step;
   }
@@ -55,7 +56,8 @@ std::vector<DrainStep> DrainStepsOf(const ClusterMap& map, NodeId node) {
   std::vector<DrainStep> steps;
   for (const auto& [name, keyspace] : map.keyspaces) {
     for (const Shard& shard : keyspace.shards) {
-      if (std::ranges::find(shard.replicas, node, &ShardReplica::node) == shard.replicas.end()) {
+      if (!RangeContains(shard.replicas, node, &ShardReplica::node) &&
+          !RangeContains(shard.replaced, node)) {
         continue;
       }
       const DrainStep step = StepOf(map, keyspace, shard, node);

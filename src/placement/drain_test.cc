@@ -42,6 +42,8 @@ TEST(Drain, SaysWhatIsLeftAndWhy) {
   report(NodeId(1));
   step();
   EXPECT_TRUE(DrainStepsOf(map, NodeId(1)).empty());
+  map.EditShard(map.Find("a")->shards.front().id)->replaced = {NodeId(1)};
+  EXPECT_EQ(only().wait, DrainWait::kHandOver);
 }
 
 }  // namespace

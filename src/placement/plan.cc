@@ -37,6 +37,11 @@ std::size_t CountOf(const ShardDraft& shard, Phase phase) {
   return static_cast<std::size_t>(std::ranges::count(shard.replicas, phase, &ShardReplica::phase));
 }
 
+bool ElectsLeader(const ShardDraft& shard) {
+  const keyspace::Traits& kind = keyspace::TraitsOf(shard.keyspace->promise);
+  return kind.agreement == keyspace::Agreement::kLog && !kind.appointed;
+}
+
 ShardReplica* Find(std::vector<ShardReplica>& replicas, NodeId node) {
   const auto found = std::ranges::find(replicas, node, &ShardReplica::node);
   return found == replicas.end() ? nullptr : &*found;
@@ -179,6 +184,10 @@ class Planner {
              !COT_PLANNER_MUTANT(kKeepJoiningOutside);
     });
     if (LiveVoters(shard) == 0) {
+      // No joining replica can win an election, so the group must begin again.
+      if (ElectsLeader(shard))
+        std::erase_if(shard.replicas,
+                      [](const auto& r) { return r.phase == Phase::kJoining && !r.ready; });
       // Nobody is left to copy from: what joining ones have is all there is.
       if (CountOf(shard, Phase::kJoining) == 0) return;
       std::erase_if(shard.replicas, [&](const auto& replica) { return IsGone(replica.node); });
@@ -401,7 +410,10 @@ class Planner {
 
   void Refill(ShardDraft& shard, std::uint32_t wanted) {
     if (LiveVoters(shard) == 0 && CountOf(shard, Phase::kJoining) == 0) {
-      return BeginAgain(shard, wanted);
+      // The state machine founds a group anew only if no node of its previous step is left.
+      if (!ElectsLeader(shard) || shard.replicas == shard.shard->replicas)
+        BeginAgain(shard, wanted);
+      return;
     }
     const auto lacks = [&] {
       const std::size_t joining = CountOf(shard, Phase::kJoining);

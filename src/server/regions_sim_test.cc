@@ -262,6 +262,10 @@ TEST(Regions, NonVotersServeStaleReadsAndNoWriteWaitsForThem) {
     EXPECT_TRUE(cluster.Has(at, "near", "k", "v", "COTERIE READ eventual"));
 }
 
+constexpr const char* kRaft = R"("replication":"raft")";
+constexpr const char* kRanges = R"("partition":"range")";
+constexpr const char* kPrimary = R"("replication":"primary","ack":"async")";
+
 /// The only replica is on its way to dc2 when the placement changes again.
 void RunAbandonedMove(const std::string& kind, Duration delay) {
   SCOPED_TRACE(fmt::format("{} after {} ms", kind, delay / 1ms));
@@ -285,10 +289,51 @@ void RunAbandonedMove(const std::string& kind, Duration delay) {
 }
 
 TEST(Regions, AnAbandonedMoveKeepsTheQuorum) {
-  for (const char* kind : {R"("replication":"raft")", R"("partition":"range")",
-                           R"("replication":"primary","ack":"async")"}) {
+  for (const char* kind : {kRaft, kRanges, kPrimary}) {
     for (Duration delay = 0ms; delay < 1500ms && !HasFailure(); delay += 150ms)
       RunAbandonedMove(kind, delay);
+  }
+}
+
+/// Returns when the only replica, on n1, has given n2 a vote.
+void BeginMove(RegionCluster& cluster, const std::string& kind) {
+  cluster.Insist("POST", "/keyspaces",
+                 R"({"name":"k","replicas":1,"confine_to":"dc1",)" + kind + "}");
+  cluster.AwaitSettled("k");
+  ASSERT_FALSE(::testing::Test::HasFailure());
+  const ShardId shard = cluster.map()->Find("k")->shards.front().id;
+  cluster.Insist("POST", "/keyspaces/k", R"({"confine_to":"dc2"})");
+  const auto votes = [&] {
+    return raft::IsVoter(cluster.ReplicaOn(NodeId(1), shard)->core().configuration(), NodeId(2));
+  };
+  ASSERT_TRUE(cluster.nodes().sim().RunUntil(votes, 30s));
+}
+
+TEST(Regions, ANodeThatMayStillVoteIsNotRemoved) {
+  RegionCluster cluster(1, "1234");
+  ASSERT_NO_FATAL_FAILURE(BeginMove(cluster, kRaft));
+  cluster.nodes().Kill(NodeId(2));
+  cluster.Insist("POST", "/keyspaces/k", R"({"confine_to":"dc1"})");
+  cluster.Await("the move is abandoned",
+                [&] { return !cluster.map()->Find("k")->shards.front().replaced.empty(); });
+  cluster.nodes().sim().RunFor(10s);
+  EXPECT_FALSE(cluster.Admin(NodeId(4), "DELETE", "/nodes/n2"));
+  cluster.nodes().Start(NodeId(2));
+  cluster.Await("a write", [&] { return cluster.Set(NodeId(1), "k", "key", "v"); });
+}
+
+TEST(Regions, AShardThatLosesItsOnlyReplicaDuringAMoveBeginsAgain) {
+  for (const char* kind : {kRaft, kRanges}) {
+    SCOPED_TRACE(kind);
+    RegionCluster cluster(1, "1234");
+    ASSERT_NO_FATAL_FAILURE(BeginMove(cluster, kind));
+    cluster.nodes().Kill(NodeId(1));
+    cluster.Insist("POST", "/keyspaces/k", R"({"confine_to":"dc3"})");
+    cluster.Insist("DELETE", "/nodes/n1?allow_data_loss=1");
+    cluster.AwaitSettled("k");
+    cluster.Await("a write", [&] { return cluster.Set(NodeId(3), "k", "key", "v"); });
+    cluster.Await("n2 is let go",
+                  [&] { return cluster.map()->Find("k")->shards.front().replaced.empty(); });
   }
 }
 

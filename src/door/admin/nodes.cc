@@ -8,6 +8,7 @@
 #include "door/admin/call.h"
 #include "door/admin/cluster_json.h"
 #include "door/admin/other_nodes.h"
+#include "keyspace/traits.h"
 #include "node/control/operator_control.h"
 #include "node/host/join.h"
 #include "runtime/at_once.h"
@@ -82,6 +83,27 @@ runtime::Task<Status> DrainOrRemove(Call* call, NodeId id, bool remove) {
   co_return left;
 }
 
+/// Refuses to remove the target of an abandoned move if a Raft group may need its vote.
+Status CheckAbandonedMoves(const placement::ClusterMap& map, NodeId id) {
+  const auto remains = [&](NodeId node) { return node != id && map.nodes.contains(node); };
+  for (const auto& [name, held] : map.keyspaces) {
+    if (keyspace::TraitsOf(held.promise).membership != keyspace::Membership::kLog) continue;
+    for (const placement::Shard& shard : held.shards) {
+      if (std::ranges::count(shard.replaced, id) == 0) continue;
+      std::vector<NodeId> voters = shard.replaced;
+      for (const placement::ShardReplica& replica : shard.replicas) {
+        if (replica.phase != placement::Phase::kJoining) voters.push_back(replica.node);
+      }
+      if (2 * std::ranges::count_if(voters, remains) > std::ssize(voters)) continue;
+      return Fail(ErrorCode::kTooFewNodes,
+                  fmt::format("Shard {} of keyspace {} may have no majority without {}. Start that "
+                              "node, or run `coterie node remove --allow-data-loss`.",
+                              shard.id.value, name, map.NameOf(id)));
+    }
+  }
+  return Ok();
+}
+
 }  // namespace
 
 runtime::Task<Status> CheckRemoval(Call* call, NodeId id) {
@@ -89,6 +111,7 @@ runtime::Task<Status> CheckRemoval(Call* call, NodeId id) {
   const Instant deadline = call->Now() + kRemovalCheckTimeout;
   COT_CO_TRY(co_await call->parts.control->Newest(call->deadline));
   const placement::ClusterMapPtr map = call->parts.control->map();
+  COT_CO_TRY(CheckAbandonedMoves(*map, id));
   const auto keyspaces = co_await backups.Survey(std::nullopt);
   const bool has_data = std::ranges::any_of(
       keyspaces, [](const node::KeyspaceStatus& one) { return one.data.has_value(); });
