@@ -344,6 +344,7 @@ TEST(TableLocks, ARowWithANewerColumnIsNotTakenForDamage) {
     for (const auto& [statement, answer] :
          {std::pair("BEGIN; UPDATE t SET v = v + 1", "40001"),
           std::pair("BEGIN; TABLE t FOR UPDATE", "40001"),
+          std::pair("BEGIN; EXPLAIN ANALYZE UPDATE t SET v = v + 1", "40001"),
           std::pair("BEGIN; INSERT INTO t VALUES (1, 0) ON CONFLICT (id) DO UPDATE SET v = t.v + 1",
                     "40001"),
           std::pair("SELECT w.v FROM t w FOR UPDATE", "10")}) {

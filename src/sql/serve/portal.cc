@@ -43,14 +43,17 @@ bool MayHaveMissedRefresh(const Statement& statement, const Work* work, const Sq
 
 /// A statement that has passed a lost table lock can meet a row with a column that it does not
 /// know. It cannot decode that row, but the row is not damaged.
-Task<bool> MayHaveMetNewColumn(SessionState* session) {
+Task<std::unexpected<SqlError>> DiagnoseDamage(SessionState* session, SqlError error) {
+  if (!error.Is("XX001")) co_return std::unexpected(std::move(error));
   const CatalogPtr known = session->schema_locks->base();
   const SqlResult<CatalogPtr> latest = co_await session->database.LatestCatalog(session);
-  if (!latest) co_return false;
-  co_return std::ranges::any_of((*latest)->TablesChangedSince(*known), [](const auto& change) {
+  const auto has_new_column = [](const auto& change) {
     const auto& [was, is] = change;
     return was != nullptr && is != nullptr && is->types.size() > was->types.size();
-  });
+  };
+  if (latest && std::ranges::any_of((*latest)->TablesChangedSince(*known), has_new_column))
+    co_return TableHasChanged();
+  co_return std::unexpected(std::move(error));
 }
 
 bool WritesOnlyTemporaryTables(const Statement& statement) {
@@ -354,10 +357,11 @@ Task<SqlStatus> StatementPortal::RunCommandOnce() {
                   : online && kind == COT_NODE(REINDEX_STMT)
                       ? ReindexOnline(&session_, statement_)
                       : RunCommand(&session_, statement_, values_, atomic);
-  COT_CO_ASSIGN(CommandAnswer answer, co_await std::move(answered));
-  ready_ = std::move(answer.rows);
-  command_memory_ = std::move(answer.memory);
-  command_tag_ = std::move(answer.tag);
+  SqlResult<CommandAnswer> answer = co_await std::move(answered);
+  if (!answer) co_return co_await DiagnoseDamage(&session_.state(), std::move(answer.error()));
+  ready_ = std::move(answer->rows);
+  command_memory_ = std::move(answer->memory);
+  command_tag_ = std::move(answer->tag);
   ended_ = true;
   co_return SqlStatus();
 }
@@ -370,14 +374,10 @@ Task<SqlStatus> StatementPortal::Gather(std::size_t count) {
     const std::size_t want = std::min(count - (ready_.size() - ready_at_), kRowsAtOnce.value());
     execution_->FollowSettings();  // a SET may have come between two fetches
     SqlResult<Batch> next = co_await cursor_->Next(want);
-    if (!next && next.error().Is("XX001")) {
-      const bool outdated = co_await MayHaveMetNewColumn(&session_.state());
-      if (outdated) co_return TableHasChanged();
-    }
     if (!next) {
       next.error().message =
           execution_->context()->names->WithNames(std::move(next.error().message));
-      co_return std::unexpected(std::move(next.error()));
+      co_return co_await DiagnoseDamage(&session_.state(), std::move(next.error()));
     }
     Batch rows = std::move(*next);
     if (AreRightsStale(session_.state())) COT_CO_TRY(co_await RefreshRights(&session_.state()));
@@ -467,7 +467,8 @@ Task<SqlStatus> StatementPortal::RunFirst() {
 }
 
 Task<SqlStatus> StatementPortal::FinishCopy() {
-  COT_CO_TRY(co_await inserter_->Finish());
+  SqlStatus finished = co_await inserter_->Finish();
+  if (!finished) co_return co_await DiagnoseDamage(&session_.state(), std::move(finished.error()));
   COT_CO_TRY(RecheckRights());
   if (session_.is_alone()) COT_CO_TRY(co_await session_.Commit());
   ended_ = true;
@@ -570,7 +571,8 @@ Task<SqlStatus> StatementPortal::Take(std::vector<Row> rows) {
   COT_CO_TRY(RecheckRights());
   Batch unused;
   const std::size_t count = rows.size();
-  COT_CO_TRY(co_await inserter_->Add(std::move(rows), &unused));
+  SqlStatus added = co_await inserter_->Add(std::move(rows), &unused);
+  if (!added) co_return co_await DiagnoseDamage(&session_.state(), std::move(added.error()));
   if (progress_) progress_->rows += count;
   tracker_.Pause();
   co_return SqlStatus();
