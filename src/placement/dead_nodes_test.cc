@@ -114,6 +114,18 @@ TEST_F(DeadNodes, KeepAJoiningRaftReplicaUntilItHasNoVote) {
   EXPECT_TRUE(shards().front().replaced.empty());
 }
 
+TEST_F(DeadNodes, LeaveARaftGroupToJoiningReplicasOnlyIfTheyAreAMajority) {
+  for (const std::uint64_t joining : {1U, 2U}) {
+    Begin({.replication = Replication::kRaft, .replicas = 1});
+    Add();
+    Shard& shard = *map.EditShard(shards().front().id);
+    for (std::uint64_t i = 0; i < joining; ++i)
+      shard.replicas.push_back({.node = NodeId(2 + i), .phase = Phase::kJoining});
+    map.nodes.erase(NodeId(1));
+    EXPECT_EQ(testing::Text(NextSteps(map, load).at(0).replicas), joining == 1 ? "n1" : "n2 n3+");
+  }
+}
+
 TEST_F(DeadNodes, StayWhileTooFewOthersAreUp) {
   load.nodes[NodeId(2)].unreachable = true;
   Begin({.replication = Replication::kRaft});

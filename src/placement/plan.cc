@@ -184,8 +184,8 @@ class Planner {
              !COT_PLANNER_MUTANT(kKeepJoiningOutside);
     });
     if (LiveVoters(shard) == 0) {
-      // No joining replica can win an election, so the group must begin again.
-      if (ElectsLeader(shard))
+      // Joining replicas that are no majority cannot elect a leader, so the group must begin again.
+      if (ElectsLeader(shard) && 2 * CountOf(shard, Phase::kJoining) <= shard.replicas.size())
         std::erase_if(shard.replicas,
                       [](const auto& r) { return r.phase == Phase::kJoining && !r.ready; });
       // Nobody is left to copy from: what joining ones have is all there is.

@@ -6,6 +6,7 @@
 #include <algorithm>
 #include <string>
 #include <string_view>
+#include <utility>
 #include <vector>
 
 #include "clock/wall_interval.h"
@@ -323,12 +324,13 @@ TEST(Regions, ANodeThatMayStillVoteIsNotRemoved) {
 }
 
 TEST(Regions, AShardThatLosesItsOnlyReplicaDuringAMoveBeginsAgain) {
-  for (const char* kind : {kRaft, kRanges}) {
-    SCOPED_TRACE(kind);
+  for (const auto& [kind, place] : {std::pair(kRaft, "dc2"), std::pair(kRaft, "dc3"),
+                                    std::pair(kRanges, "dc2"), std::pair(kRanges, "dc3")}) {
+    SCOPED_TRACE(fmt::format("{} in {}", kind, place));
     RegionCluster cluster(1, "1234");
     ASSERT_NO_FATAL_FAILURE(BeginMove(cluster, kind));
     cluster.nodes().Kill(NodeId(1));
-    cluster.Insist("POST", "/keyspaces/k", R"({"confine_to":"dc3"})");
+    cluster.Insist("POST", "/keyspaces/k", fmt::format(R"({{"confine_to":"{}"}})", place));
     cluster.Insist("DELETE", "/nodes/n1?allow_data_loss=1");
     cluster.AwaitSettled("k");
     cluster.Await("a write", [&] { return cluster.Set(NodeId(3), "k", "key", "v"); });

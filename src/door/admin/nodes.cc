@@ -87,7 +87,8 @@ runtime::Task<Status> DrainOrRemove(Call* call, NodeId id, bool remove) {
 Status CheckAbandonedMoves(const placement::ClusterMap& map, NodeId id) {
   const auto remains = [&](NodeId node) { return node != id && map.nodes.contains(node); };
   for (const auto& [name, held] : map.keyspaces) {
-    if (keyspace::TraitsOf(held.promise).membership != keyspace::Membership::kLog) continue;
+    const keyspace::Traits& kind = keyspace::TraitsOf(held.promise);
+    if (kind.agreement != keyspace::Agreement::kLog || kind.appointed) continue;
     for (const placement::Shard& shard : held.shards) {
       if (std::ranges::count(shard.replaced, id) == 0) continue;
       std::vector<NodeId> voters = shard.replaced;
