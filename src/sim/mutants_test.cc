@@ -247,7 +247,6 @@ INSTANTIATE_TEST_SUITE_P(
              50000,
              LosesLog,
              IsolateAroundLogLoss},
-        Case{"RevokeAsDeposedLeader", {.driver = Mutant::kRevokeAsDeposedLeader}, 5000},
         // A leader notices a member that lost what it had
         // acknowledged and sends it again: now the leader must
         // die, too, before it has. raft_mutants_test finds it.

@@ -31,6 +31,25 @@ TEST_P(LeaseMutants, RenewUnheard) {
   }
 }
 
+// The leader is cut off just before the lease ends, and returns after its successor has renewed it.
+TEST_P(LeaseMutants, RevokeAsDeposedLeader) {
+  for (const Mutant mutant : {Mutant::kNone, Mutant::kRevokeAsDeposedLeader}) {
+    active_mutant = mutant;
+    testing::LeaseCluster leases(GetParam());
+    leases.Grant();
+    runtime::Simulation& sim = leases.cluster.sim();
+    const runtime::NodeHandle deposed = leases.cluster.handle(leases.leader);
+    const NodeId third = leases.cluster.Other(leases.leader, leases.follower);
+    sim.RunFor(std::chrono::seconds(testing::kTtl) - 200ms);
+    sim.Partition(
+        {{deposed}, {leases.cluster.handle(leases.follower), leases.cluster.handle(third)}});
+    const NodeId next = leases.cluster.AwaitNewLeader(leases.leader);
+    EXPECT_EQ(leases.Renew(next).value_or(-9), testing::kTtl);
+    sim.HealAll();
+    EXPECT_EQ(leases.Gone(next, 3s), mutant != Mutant::kNone);
+  }
+}
+
 INSTANTIATE_TEST_SUITE_P(Seeds, LeaseMutants, ::testing::Range<std::uint64_t>(41, 46));
 
 }  // namespace
