@@ -10,6 +10,7 @@
 #include <vector>
 
 #include "clock/wall_interval.h"
+#include "consensus/raft/configuration.h"
 #include "net/http_call.h"
 #include "node/control/control.h"
 #include "node/ordered/raft_replica.h"
