@@ -32,7 +32,7 @@ bool CanReplaceDead(const ClusterMap& map, const keyspace::Promise& promise,
 
 /// Updates `shard.replaced` for a change of its replicas to `next`.
 void RecordReplaced(const ClusterMap& map, Shard& shard, std::span<const ShardReplica> next);
-/// Stops waiting for the writes of a removed node.
+/// Stops waiting for the writes or the vote of a removed node.
 void ForgetReplaced(ClusterMap& map, NodeId node);
 
 /// The most replicas that a request may ask for. A replaced replica may only be cut off and still

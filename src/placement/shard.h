@@ -58,7 +58,8 @@ struct Shard {
   /// (assignment.h).
   std::vector<NodeId> assigned{};
   /// Of a leaderless shard: nodes that lost their replicas while marked as dead, and have not yet
-  /// handed over their writes. None of them is in `replicas`. A change raises `epoch`.
+  /// handed over their writes. Of a Raft shard: the targets of abandoned moves, which may still
+  /// vote. None of them is in `replicas`. A change raises `epoch`.
   std::vector<NodeId> replaced{};
   friend bool operator==(const Shard&, const Shard&) = default;
 };
