@@ -111,7 +111,9 @@ void Reactor::FireTimers() {
   // No more than were armed at the start: a timer that arms itself in the past must not hold the
   // loop.
   for (std::size_t budget = timers_.size(); budget > 0 && !timers_.empty(); --budget) {
-    if (timers_.next() > now_) return;
+    // Work in slices arms a timer for Now() to let the sockets be polled, so that one must wait for
+    // the next iteration.
+    if (timers_.next() >= now_) return;
     FireNow(timers_.Pop());
     EndTurn();
   }

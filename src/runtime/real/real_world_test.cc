@@ -10,6 +10,7 @@
 
 #include <cerrno>
 #include <thread>
+#include <utility>
 #include <vector>
 
 #include "runtime/real/direct_writer.h"
@@ -185,6 +186,43 @@ TEST(Reactor, WhatYieldsKeepsNobodyWaiting) {
   reactor.Run(&done);
   EXPECT_TRUE(fired);
   EXPECT_LT(steps, Reactor::kItemsPerPoll / 2);
+}
+
+Task<void> WorkInSlices(Reactor* reactor, bool* polled, int* after_poll, bool* done) {
+  for (int slice = 0; slice < 5; ++slice) {
+    co_await SleepUntil(*reactor, reactor->Now());
+    if (std::exchange(*polled, false) && slice > 0) ++*after_poll;
+  }
+  *done = true;
+}
+
+// Long work, such as applying a log, runs in slices and arms a timer for Now() between them. The
+// number of other timers, which grows with the shards and clients of a node, must not matter.
+TEST(Reactor, PollsBeforeATimerThatATimerArmsForNow) {
+  Reactor reactor;
+  Scope scope;
+  struct Idle final : Timer {
+    void Fire() override {}
+  };
+  std::vector<Idle> others(100);
+  for (Idle& other : others) reactor.Arm(other, reactor.Now() + 3600s);
+
+  struct Readable final : Pollable {
+    void OnEvents(std::uint32_t) override { polled = true; }
+    bool polled = false;
+  } readable;
+  int ends[2];
+  ASSERT_EQ(::pipe(ends), 0);
+  ASSERT_EQ(::write(ends[1], "x", 1), 1);
+  ASSERT_TRUE(reactor.Watch(ends[0], EPOLLIN, readable).has_value());
+
+  int after_poll = 0;
+  bool done = false;
+  scope.Spawn(WorkInSlices(&reactor, &readable.polled, &after_poll, &done));
+  reactor.Run(&done);
+  EXPECT_EQ(after_poll, 4) << "each slice but the first follows a poll";
+  ::close(ends[0]);
+  ::close(ends[1]);
 }
 
 // SIGTERM arrives as the value of WaitSignal and does not end the process.
