@@ -38,6 +38,10 @@ View::Object& Objects::FindMutable(std::string_view key) {
   if (found == objects_.end()) {
     std::string owned(key);
     Object object = Load(owned, true);
+    // A rehash cannot be sliced, and one of a million keys takes half a second. At this size it is
+    // still short, and the buckets for the largest command need about as much memory as the keys.
+    constexpr std::size_t kLastRehashKeys = 65'536;
+    if (kv_.large() && objects_.size() == kLastRehashKeys) objects_.reserve(kLargeOperationsMax);
     found = objects_.emplace(std::move(owned), std::move(object)).first;
     if (kv_.large() && found->second.packing == Packing::kInline) HoldPack(key, found->second);
   } else if (found->second.pack_dropped) {
