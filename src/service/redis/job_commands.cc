@@ -40,6 +40,18 @@ void Run(View& view, const QueuedCommand& queued, int protocol, std::string& out
   Run(view, *queued.command, words, protocol, out);
 }
 
+/// Whether the job is large by its words alone. Finding that out by running it up to the limit of a
+/// turn would read 10,000 keys without a pause.
+bool IsLargeByRequest(const Job& job) {
+  std::size_t written_keys = 0;
+  for (const QueuedCommand& queued : job.commands) {
+    const Command& command = *queued.command;
+    if ((command.flags & kWrite) == 0 || command.last != -1) continue;
+    written_keys += (queued.words.size() - 1) / static_cast<std::size_t>(command.step);
+  }
+  return std::max(job.commands.size(), written_keys) > kTransactionOperationsMax;
+}
+
 /// Whether the batch of `objects` has room for another command, with `times` its usual budget.
 bool BatchHasRoom(Objects& objects, std::size_t times) {
   const KvTransaction& kv = objects.kv();
@@ -116,8 +128,11 @@ std::string RunCommands(Objects& objects, const Job& job) {
   std::string out;
   if (job.exec) Reply(out, job.protocol).Array(job.commands.size());
   KvTransaction& kv = objects.kv();
+  if (kv.may_grow && IsLargeByRequest(job)) {
+    kv.Outgrow();
+    return out;
+  }
   kv.interruptible = true;
-  if (kv.may_grow && job.commands.size() > kTransactionOperationsMax) kv.Outgrow();
   try {
     if (job.pipeline) {
       RunPipelined(objects, job);

@@ -9,6 +9,7 @@
 
 #include "base/knob.h"
 #include "model/kv/clear.h"
+#include "service/redis/raft.h"
 #include "service/redis/testing/fixture.h"
 #include "service/redis/testing/record_audit.h"
 
@@ -267,6 +268,30 @@ TEST_F(LargeOperations, AFlushMayBeFollowedByManyWrites) {
   Fill("MSET", "k{} 2", 5000, 17'000);
   Expect("EXEC -> [OK OK OK OK OK OK OK]\nDBSIZE -> 12000\nMGET k1 k5000 -> [(nil) \"2\"]");
   EXPECT_EQ(Audit(), "");
+}
+
+TEST_F(LargeOperations, AWriteOfManyKeysIsNotTriedInOneTurn) {
+  ordered::Cursors cursors(world.random());
+  const auto outgrows_unread = [&](std::string_view name, std::size_t arguments) {
+    ordered::Job job;
+    job.commands.push_back({FindCommand(name), {std::string(name)}});
+    for (std::size_t i = 0; i < arguments; ++i) job.commands[0].words.push_back(std::to_string(i));
+    ordered::Objects objects(
+        node.store(), {.now_ms = world.wall_ms, .random = world.random(), .cursors = cursors});
+    objects.kv().may_grow = true;
+    ordered::RunCommands(objects, job);
+    return objects.kv().outgrown() && objects.kv().operations() == 0;
+  };
+  EXPECT_TRUE(outgrows_unread("MSET", 20'002));
+  EXPECT_TRUE(outgrows_unread("DEL", 10'001));
+  EXPECT_FALSE(outgrows_unread("MSET", 10'002));
+  EXPECT_FALSE(outgrows_unread("DEL", 10'000));
+  EXPECT_FALSE(outgrows_unread("EXISTS", 10'001));
+
+  std::string line = "MSET";
+  for (int i = 0; i < 10'001; ++i) line += fmt::format(" k{} 1", i);
+  EXPECT_EQ(Do(line), "OK");
+  Expect("DBSIZE -> 10001");
 }
 
 }  // namespace
