@@ -18,16 +18,18 @@ constexpr Duration kConfirmationAgeMax = std::chrono::hours(1);
 }  // namespace
 
 VersionRelay::VersionRelay(runtime::World& world, const ShardClient& shards, Peers& peers,
-                           Method method, Duration interval)
+                           Method method, Duration interval, AwaitCopy await_copy)
     : world_(world),
       shards_(shards),
       peers_(peers),
       method_(method),
       hold_((interval * 3 / 2) + kRelaySlack),
+      await_copy_(std::move(await_copy)),
       upstream_(shards.directory().self(), peers),
       published_(world.executor()) {
-  peers.OnCall(method,
-               [this](NodeId, std::string body, Instant) { return OnPoll(std::move(body)); });
+  peers.OnCall(method, [this](NodeId, std::string body, Instant deadline) {
+    return OnPoll(std::move(body), deadline);
+  });
 }
 
 bool VersionRelay::Applies(ShardId shard) const {
@@ -74,9 +76,25 @@ runtime::Task<Result<VersionRelay::Confirmation>> VersionRelay::Poll(ShardId sha
   co_return confirmation;
 }
 
-runtime::Task<Result<std::string>> VersionRelay::OnPoll(std::string body) {
+runtime::Task<Status> VersionRelay::AwaitCopyOn(Peers* peers, NodeId node, Method method,
+                                                ShardId shard, std::uint64_t version,
+                                                Instant deadline) {
+  COT_ASSERT(version > 0);
+  tree::VersionPoll poll;
+  poll.set_shard(shard.value);
+  poll.set_version(version - 1);
+  poll.set_await_copy(true);
+  COT_CO_TRY(co_await peers->Call(node, method, poll.SerializeAsString(), deadline));
+  co_return Ok();
+}
+
+runtime::Task<Result<std::string>> VersionRelay::OnPoll(std::string body, Instant deadline) {
   tree::VersionPoll poll;
   if (!poll.ParseFromString(body)) co_return Fail(ErrorCode::kMalformed, "a version poll");
+  if (poll.await_copy() && await_copy_) {
+    COT_CO_TRY(co_await await_copy_(poll.version() + 1, deadline));
+    co_return std::string();
+  }
   const Instant arrived = world_.Now();
   const Instant confirmed_before = known_.at;
   const auto has_news = [&] {

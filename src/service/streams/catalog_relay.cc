@@ -1,13 +1,43 @@
-// Where a reactor learns of changes to the stream catalog in a large cluster: the first one from
-// the map tree, and the others from the first.
+// How changes to the stream catalog spread. In a large cluster, a node's first reactor learns of
+// them from the map tree, and the others from the first. A removal waits for the other nodes.
+#include <algorithm>
 #include <memory>
+#include <set>
 #include <utility>
+#include <vector>
 
+#include "base/feature.h"
 #include "node/route/version_relay.h"
+#include "runtime/at_once.h"
 #include "service/streams/stream_keyspaces.h"
 
 namespace coterie::node {
 namespace {
+
+/// A node that takes longer, perhaps because it is paused, must not make a removal fail.
+constexpr Duration kAwaitNodesMax = 1s;
+constexpr std::size_t kAwaitedNodesAtOnce = 64;
+
+/// The nodes that may serve a stream of the keyspace with the shard `home`. A large cluster does
+/// not connect all its nodes, so there they are those that may lead its partitions or coordinate
+/// groups.
+std::set<NodeId> NodesServing(const placement::ClusterMap& map, ShardId list, ShardId home,
+                              const Peers& peers) {
+  std::set<NodeId> nodes;
+  if (!map.large) {
+    for (const auto& [id, info] : map.nodes) {
+      if (peers.connected(id)) nodes.insert(id);
+    }
+    return nodes;
+  }
+  for (const placement::Keyspace* keyspace : {map.KeyspaceOf(list), map.KeyspaceOf(home)}) {
+    if (keyspace == nullptr) continue;
+    for (const placement::Shard& shard : keyspace->shards) {
+      for (const placement::ShardReplica& replica : shard.replicas) nodes.insert(replica.node);
+    }
+  }
+  return nodes;
+}
 
 runtime::Task<Result<std::uint64_t>> PollCatalogVersion(VersionRelay* relay, ShardId list) {
   COT_CO_ASSIGN(const VersionRelay::Confirmation confirmation, co_await relay->Poll(list));
@@ -32,7 +62,10 @@ void StreamKeyspaces::StartCatalog() {
     };
   } else if (host_.peers != nullptr) {
     const auto tree = std::make_shared<VersionRelay>(
-        host_.world, host_.shards, *host_.peers, Method::kCatalogVersion, Catalog::kPollInterval);
+        host_.world, host_.shards, *host_.peers, Method::kCatalogVersion, Catalog::kPollInterval,
+        [this](std::uint64_t version, Instant deadline) {
+          return AwaitCatalogs(version, deadline);
+        });
     relay.applies = [tree](ShardId list) { return tree->Applies(list); };
     relay.poll = [tree](ShardId list, std::uint64_t) {
       return PollCatalogVersion(tree.get(), list);
@@ -43,6 +76,35 @@ void StreamKeyspaces::StartCatalog() {
     };
   }
   catalog_.Start(std::move(relay));
+}
+
+runtime::Task<Status> StreamKeyspaces::AwaitOtherNodes(ShardId list, ShardId home,
+                                                       std::uint64_t version, Instant deadline) {
+  const placement::ClusterMapPtr map = host_.control.map();
+  if (!host_.own_catalog.empty() || !HasFeature(map->active_version, Feature::kStreamCleanup)) {
+    co_return Ok();
+  }
+  deadline = std::min(deadline, host_.world.Now() + kAwaitNodesMax);
+  const ShardLocator* const locator = host_.shards.directory().locator();
+  if (locator != nullptr && locator->index() != 0) {
+    const auto await = [list, home, version, deadline](const Reactor& first) {
+      return first.streams->AwaitOtherNodes(list, home, version, deadline);
+    };
+    co_return co_await locator->Ask<void>(0, deadline, await);
+  }
+  if (host_.peers == nullptr) co_return Ok();
+  std::set<NodeId> serving = NodesServing(*map, list, home, *host_.peers);
+  serving.erase(host_.self);
+  const std::vector<NodeId> nodes(serving.begin(), serving.end());
+  Status all = Ok();
+  const auto await = [&](std::size_t i) -> runtime::Task<void> {
+    Status known = co_await VersionRelay::AwaitCopyOn(
+        host_.peers, nodes[i], Method::kCatalogVersion, list, version, deadline);
+    if (!known) all = std::move(known);
+  };
+  co_await runtime::ForEachAtOnce(&host_.world.executor(), nodes.size(), kAwaitedNodesAtOnce,
+                                  &await);
+  co_return all;
 }
 
 }  // namespace coterie::node

@@ -1,6 +1,7 @@
 // Claims about what leaders of streams do by themselves. One node is enough.
 #include <gtest/gtest.h>
 
+#include <map>
 #include <string>
 #include <vector>
 
@@ -22,14 +23,15 @@ using runtime::Task;
 
 /// The node's streams, with one that has these settings.
 struct Served {
-  explicit Served(Node& node)
+  explicit Served(Node& node, Peers* peers = nullptr)
       : world(node.world()),
         routes(node),
         streams({.world = node.world(),
                  .self = node.config().id,
                  .control = node.control(),
                  .shards = routes.shards,
-                 .replica = [&node](ShardId shard) { return node.stream(shard); }}) {
+                 .replica = [&node](ShardId shard) { return node.stream(shard); },
+                 .peers = peers}) {
     streams.Start();
   }
   Instant Deadline() const { return world.Now() + 10s; }
@@ -172,6 +174,45 @@ Task<void> ServeOn(Node* node) {
   Served served(*node);
   (void)co_await served.streams.Create({.name = "s"}, "", served.Deadline());  // if there is none
   for (;;) co_await runtime::Sleep(served.world.executor(), 60s);
+}
+
+Task<void> ServeWithPeers(Node* node, std::map<NodeId, Served*>* all) {
+  Served served(*node, &node->transport());
+  (*all)[node->config().id] = &served;
+  for (const char* name : {"s", "t"})
+    (void)co_await served.streams.Create({.name = name}, "", served.Deadline());
+  for (;;) co_await runtime::Sleep(served.world.executor(), 60s);
+}
+
+/// Returns how many nodes have the stream at the moment of the response.
+Task<Result<int>> RemoveAndCount(Served* at, const std::map<NodeId, Served*>* all,
+                                 std::string name) {
+  COT_CO_TRY(co_await at->streams.Remove(name, at->Deadline()));
+  int count = 0;
+  for (const auto& [id, served] : *all) count += served->streams.Find(name) != nullptr ? 1 : 0;
+  co_return count;
+}
+
+// Otherwise such a node would take a new stream of that name for the old one.
+TEST(StreamLeaders, ARemovalWaitsForASlowNodeButNotForAPausedOne) {
+  std::map<NodeId, Served*> all;
+  testing::NodeCluster cluster(1, 3);
+  cluster.StartAll();
+  cluster.AwaitLeader();
+  for (std::uint64_t id = 1; id <= 3; ++id)
+    cluster.On(NodeId(id), [&](Node& node) { return ServeWithPeers(&node, &all); });
+  cluster.sim().RunFor(15s);
+  const ShardId list = cluster.node(NodeId(1))->control().map()->Find("streams")->shards[0].id;
+  const NodeId leader = cluster.node(NodeId(1))->stream(list)->replica().status().leader;
+  const NodeId slow((leader.value % 3) + 1);
+  const auto remove = [&](const char* name) {
+    return cluster.Run<int>(leader, [&](Node&) { return RemoveAndCount(all[leader], &all, name); });
+  };
+  cluster.sim().SetLink(cluster.handle(leader), cluster.handle(slow),
+                        {.delay_min = 100ms, .delay_max = 100ms});
+  EXPECT_EQ(remove("s").value_or(-1), 0);
+  cluster.sim().Pause(cluster.handle(slow));
+  EXPECT_EQ(remove("t").value_or(-1), 1);
 }
 
 // Clients that a node has refused come back to it late, so what it led is led elsewhere until then.

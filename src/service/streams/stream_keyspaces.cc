@@ -233,12 +233,16 @@ runtime::Task<Result<StreamInfo>> StreamKeyspaces::Create(StreamInfo wanted, std
 
 runtime::Task<Status> StreamKeyspaces::Remove(std::string name, Instant deadline) {
   if (Find(name) == nullptr) co_return Fail(ErrorCode::kNoStream, std::move(name));
+  const ShardId home = catalog_.Find(name)->home;
   COT_CO_ASSIGN(const ShardId list, co_await ListShard(deadline));
   Request request;
   request.mutable_remove_stream()->set_name(std::move(name));
   COT_CO_ASSIGN(const Reply reply, co_await AskFirmly(list, std::move(request), deadline));
-  Status known = co_await AwaitCatalogs(reply.version(), deadline);
-  co_return known;
+  COT_CO_TRY(co_await AwaitCatalogs(reply.version(), deadline));
+  // A node looks for a name that it does not know, but trusts one that it knows. If the name is
+  // used again, a node that still has the old stream would store records and offsets in that one.
+  (void)co_await AwaitOtherNodes(list, home, reply.version(), deadline);
+  co_return Ok();
 }
 
 runtime::Task<Status> StreamKeyspaces::Change(StreamInfo wanted, Instant deadline) {

@@ -209,6 +209,10 @@ class StreamKeyspaces final : public Streams,
   void StartCatalog();
   /// Until every reactor of this node has that version of the catalog.
   runtime::Task<Status> AwaitCatalogs(std::uint64_t version, Instant deadline);
+  /// The same for the other nodes that may serve a stream whose keyspace has the shard `home`, for
+  /// at most a second. An error means that some of them may not have that version yet.
+  runtime::Task<Status> AwaitOtherNodes(ShardId list, ShardId home, std::uint64_t version,
+                                        Instant deadline);
   /// The shard of the default keyspace that has the group.
   Result<ShardId> ShardOfGroup(std::string_view group) const;
 
