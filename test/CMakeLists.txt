@@ -237,8 +237,10 @@ foreach(name prefect synapse wagtail)
   coterie_cluster_test(postgres_${name}_long applications/postgres_${name}.py PACKAGES ${name})
 endforeach()
 # These need most of the processors to answer within the servers' own timeouts.
-set_tests_properties(redis_large_long verify_plans_long verify_stores_long PROPERTIES PROCESSORS 4)
+set_tests_properties(verify_plans_long verify_stores_long PROPERTIES PROCESSORS 4)
 set_tests_properties(e2e_memory_budget memory_budget_long redis_level_off_long PROPERTIES RUN_SERIAL ON)  # another test's load could cause an election
+# Its three nodes keep two processors busy. With less, compactions fall so far behind that writes are refused.
+set_tests_properties(redis_large_long PROPERTIES RUN_SERIAL ON)
 
 # The front ends that have no C++ test of their own: CQL, S3, WebHDFS, Consul, DNS, xDS, SQS and the HTTP API's transactions.
 coterie_sanitized_cluster_test(protocols/cql/e2e_cql.py every_version changed_table vectors condition bad_input an_error)
