@@ -16,6 +16,8 @@ namespace {
 
 /// A node that takes longer, perhaps because it is paused, must not make a removal fail.
 constexpr Duration kAwaitNodesMax = 1s;
+/// So that a series of removals waits for such a node once, and not once for each.
+constexpr Duration kSkipSlowNodeFor = 5s;
 constexpr std::size_t kAwaitedNodesAtOnce = 64;
 
 /// The nodes that may serve a stream of the keyspace with the shard `home`. A large cluster does
@@ -84,7 +86,6 @@ runtime::Task<Status> StreamKeyspaces::AwaitOtherNodes(ShardId list, ShardId hom
   if (!host_.own_catalog.empty() || !HasFeature(map->active_version, Feature::kStreamCleanup)) {
     co_return Ok();
   }
-  deadline = std::min(deadline, host_.world.Now() + kAwaitNodesMax);
   const ShardLocator* const locator = host_.shards.directory().locator();
   if (locator != nullptr && locator->index() != 0) {
     const auto await = [list, home, version, deadline](const Reactor& first) {
@@ -94,13 +95,21 @@ runtime::Task<Status> StreamKeyspaces::AwaitOtherNodes(ShardId list, ShardId hom
   }
   if (host_.peers == nullptr) co_return Ok();
   std::set<NodeId> serving = NodesServing(*map, list, home, *host_.peers);
-  serving.erase(host_.self);
+  const Instant now = host_.world.Now();
+  std::erase_if(skipped_until_, [now](const auto& one) { return one.second <= now; });
+  std::erase_if(serving,
+                [this](NodeId id) { return id == host_.self || skipped_until_.contains(id); });
+  // The caller may have more streams to remove by the same deadline.
+  const Instant until = now + std::min(kAwaitNodesMax, (deadline - now) / 2);
   const std::vector<NodeId> nodes(serving.begin(), serving.end());
   Status all = Ok();
   const auto await = [&](std::size_t i) -> runtime::Task<void> {
     Status known = co_await VersionRelay::AwaitCopyOn(
-        host_.peers, nodes[i], Method::kCatalogVersion, list, version, deadline);
-    if (!known) all = std::move(known);
+        host_.peers, nodes[i], Method::kCatalogVersion, list, version, until);
+    if (known) co_return;
+    if (known.error().code == ErrorCode::kTimedOut)
+      skipped_until_[nodes[i]] = until + kSkipSlowNodeFor;
+    all = std::move(known);
   };
   co_await runtime::ForEachAtOnce(&host_.world.executor(), nodes.size(), kAwaitedNodesAtOnce,
                                   &await);

@@ -179,7 +179,7 @@ Task<void> ServeOn(Node* node) {
 Task<void> ServeWithPeers(Node* node, std::map<NodeId, Served*>* all) {
   Served served(*node, &node->transport());
   (*all)[node->config().id] = &served;
-  for (const char* name : {"s", "t"})
+  for (const char* name : {"s", "t", "u"})
     (void)co_await served.streams.Create({.name = name}, "", served.Deadline());
   for (;;) co_await runtime::Sleep(served.world.executor(), 60s);
 }
@@ -213,6 +213,9 @@ TEST(StreamLeaders, ARemovalWaitsForASlowNodeButNotForAPausedOne) {
   EXPECT_EQ(remove("s").value_or(-1), 0);
   cluster.sim().Pause(cluster.handle(slow));
   EXPECT_EQ(remove("t").value_or(-1), 1);
+  const Instant began = cluster.sim().Now();
+  EXPECT_EQ(remove("u").value_or(-1), 1);
+  EXPECT_LT(cluster.sim().Now() - began, 500ms) << "the paused node is not waited for again";
 }
 
 // Clients that a node has refused come back to it late, so what it led is led elsewhere until then.

@@ -317,6 +317,8 @@ class StreamKeyspaces final : public Streams,
   std::map<std::string, SizeRetention> size_retentions_;
   /// The mean size of the messages last received, by a hash of the stream's name.
   std::array<std::size_t, 256> message_bytes_{};
+  /// The nodes that AwaitOtherNodes has just waited for in vain.
+  std::map<NodeId, Instant> skipped_until_;
   WaitingConsumers waiting_;
   Catalog catalog_;
   std::shared_ptr<StreamKeyspaces> staged_;  // the last of OpenStaged, for a restore's next block
