@@ -41,15 +41,16 @@ void Run(View& view, const QueuedCommand& queued, int protocol, std::string& out
 }
 
 /// Whether the job is large by its words alone. Finding that out by running it up to the limit of a
-/// turn would read 10,000 keys without a pause.
+/// turn would read 10,000 keys without a pause. The keys of DEL do not count, as most may be
+/// absent.
 bool IsLargeByRequest(const Job& job) {
-  std::size_t written_keys = 0;
+  std::size_t operations = 0;
   for (const QueuedCommand& queued : job.commands) {
-    const Command& command = *queued.command;
-    if ((command.flags & kWrite) == 0 || command.last != -1) continue;
-    written_keys += (queued.words.size() - 1) / static_cast<std::size_t>(command.step);
+    const CommandId id = queued.command->id;
+    const bool sets_pairs = id == CommandId::kMset || id == CommandId::kMsetex;
+    operations += sets_pairs ? (queued.words.size() - 1) / 2 : 1;
   }
-  return std::max(job.commands.size(), written_keys) > kTransactionOperationsMax;
+  return operations > kTransactionOperationsMax;
 }
 
 /// Whether the batch of `objects` has room for another command, with `times` its usual budget.

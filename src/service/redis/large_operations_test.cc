@@ -283,10 +283,9 @@ TEST_F(LargeOperations, AWriteOfManyKeysIsNotTriedInOneTurn) {
     return objects.kv().outgrown() && objects.kv().operations() == 0;
   };
   EXPECT_TRUE(outgrows_unread("MSET", 20'002));
-  EXPECT_TRUE(outgrows_unread("DEL", 10'001));
+  EXPECT_TRUE(outgrows_unread("MSETEX", 20'003));
   EXPECT_FALSE(outgrows_unread("MSET", 10'002));
-  EXPECT_FALSE(outgrows_unread("DEL", 10'000));
-  EXPECT_FALSE(outgrows_unread("EXISTS", 10'001));
+  EXPECT_FALSE(outgrows_unread("DEL", 10'001));
 
   std::string line = "MSET";
   for (int i = 0; i < 10'001; ++i) line += fmt::format(" k{} 1", i);
