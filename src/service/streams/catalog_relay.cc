@@ -41,6 +41,10 @@ std::set<NodeId> NodesServing(const placement::ClusterMap& map, ShardId list, Sh
   return nodes;
 }
 
+runtime::Task<void> StoreResult(runtime::Task<Status> task, Status* result) {
+  *result = co_await std::move(task);
+}
+
 runtime::Task<Result<std::uint64_t>> PollCatalogVersion(VersionRelay* relay, ShardId list) {
   COT_CO_ASSIGN(const VersionRelay::Confirmation confirmation, co_await relay->Poll(list));
   co_return confirmation.version;
@@ -102,17 +106,21 @@ runtime::Task<Status> StreamKeyspaces::AwaitOtherNodes(ShardId list, ShardId hom
   // The caller may have more streams to remove by the same deadline.
   const Instant until = now + std::min(kAwaitNodesMax, (deadline - now) / 2);
   const std::vector<NodeId> nodes(serving.begin(), serving.end());
-  Status all = Ok();
-  const auto await = [&](std::size_t i) -> runtime::Task<void> {
-    Status known = co_await VersionRelay::AwaitCopyOn(
-        host_.peers, nodes[i], Method::kCatalogVersion, list, version, until);
-    if (known) co_return;
-    if (known.error().code == ErrorCode::kTimedOut)
-      skipped_until_[nodes[i]] = until + kSkipSlowNodeFor;
-    all = std::move(known);
+  std::vector<Status> results(nodes.size());
+  const auto await = [&](std::size_t i) {
+    return StoreResult(VersionRelay::AwaitCopyOn(host_.peers, nodes[i], Method::kCatalogVersion,
+                                                 list, version, until),
+                       &results[i]);
   };
   co_await runtime::ForEachAtOnce(&host_.world.executor(), nodes.size(), kAwaitedNodesAtOnce,
                                   &await);
+  Status all = Ok();
+  for (std::size_t i = 0; i < nodes.size(); ++i) {
+    if (results[i]) continue;
+    if (results[i].error().code == ErrorCode::kTimedOut)
+      skipped_until_[nodes[i]] = until + kSkipSlowNodeFor;
+    all = std::move(results[i]);
+  }
   co_return all;
 }
 
