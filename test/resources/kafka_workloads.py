@@ -54,6 +54,16 @@ def produce(broker, topic, data, partition=0, **more):
     return result["base_offset"]
 
 
+def produce_at_leader(broker, topic, data, partition):
+    """A new keyspace hands its shards to their preferred leaders. A client follows them, and so does this."""
+    def attempt():
+        result = broker.leader(topic, partition).produce(topic, data, partition)
+        claim(result["error_code"] in ("NONE", "NOT_LEADER_OR_FOLLOWER"), f"a batch is stored in {topic}", result)
+        return result["error_code"] == "NONE"
+
+    wait_for(f"the leader stores a batch in {topic}", attempt)
+
+
 def wanted(topic, partitions, offset=0):
     all_wanted = [{"partition": n, "fetch_offset": offset, "partition_max_bytes": MAX_BYTES} for n in partitions]
     return [{"topic": topic, "partitions": all_wanted}]
@@ -123,7 +133,7 @@ class LargeFetch(Greedy):
     def prepare(self, node):
         broker = create(node, "greedy-out", WIDE)
         for partition in range(WIDE):
-            produce(broker.leader("greedy-out", partition), "greedy-out", large_batch(), partition)
+            produce_at_leader(broker, "greedy-out", large_batch(), partition)
 
     def run(self, node, _number, _stop):
         response = exchange(node, "Fetch", 11, self.request)
