@@ -86,9 +86,13 @@ def save_copies(demo, disks, home):
     def holds():
         return conversion(demo, holder, shard, "backlog") >= ROWS and conversion(demo, holder, shard, "done") == 0
 
-    fill_disk(demo, holder, disks[holder])
     does(demo, "fault", "kill", lagging)
-    change_rows(Session(demo, leader))
+    # The holder drops its applied log once, when its disk fills. The lagging replica must lack a part of that to need a snapshot.
+    writer = Session(demo, leader)
+    for row in (1, 2):  # the second write tells the holder that the first has committed
+        writer.expect(f"UPDATE t SET n = 0 WHERE id = {row}", "UPDATE 1")
+    fill_disk(demo, holder, disks[holder])
+    change_rows(writer)
     wait_for("the full replica has a committed run", holds, evidence=lambda: does(demo, "jobs", "--all"))
     does(demo, "fault", "kill", leader)
     recover(demo, home / "from_run")
