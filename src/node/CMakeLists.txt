@@ -11,6 +11,7 @@ coterie_test(node_test
           ordered/raft_codec_test.cc ordered/raft_replica_sim_test.cc ordered/read_scheduler_test.cc ordered/recovery_test.cc ordered/shared_engine_test.cc
           shards/parallel_scan_test.cc shards/scan_pacer_test.cc control/voters_test.cc feed/delta_log_test.cc feed/map_feed_sim_test.cc
   DEPS coterie_node coterie_runtime_sim coterie_storage_testing)
+coterie_test(node_transport_priority_test ALONE SOURCES host/transport_priority_test.cc DEPS coterie_node_host coterie_runtime_real)
 coterie_test(node_lost_log_test
   SOURCES ordered/lost_log_test.cc repair/rebuild_sim_test.cc
   DEPS coterie_node coterie_runtime_sim)

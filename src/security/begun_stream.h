@@ -7,11 +7,12 @@
 #include <utility>
 
 #include "runtime/moving_stream.h"
+#include "runtime/priority.h"
 
 namespace coterie::security {
 
 /// A Stream of which some bytes have been read already: they come first.
-class BegunStream final : public runtime::MovableStream {
+class BegunStream final : public runtime::MovableStream, public runtime::Prioritizable {
  public:
   BegunStream(std::string begin, std::unique_ptr<runtime::Stream> rest)
       : begin_(std::move(begin)), rest_(std::move(rest)) {}
@@ -37,6 +38,7 @@ class BegunStream final : public runtime::MovableStream {
           return std::make_unique<BegunStream>(begin, std::move(rest));
         });
   }
+  void Prioritize() override { runtime::Prioritize(*rest_); }
 
  private:
   static runtime::Task<Result<std::size_t>> Answer(std::size_t count) { co_return count; }

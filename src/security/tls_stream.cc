@@ -96,6 +96,8 @@ std::unique_ptr<runtime::MovingStream> TlsStream::Depart() {
       });
 }
 
+void TlsStream::Prioritize() { runtime::Prioritize(*state_->inner); }
+
 std::string PeerNameOf(const runtime::Stream& stream) {
   const auto* const tls = dynamic_cast<const TlsStream*>(&stream);
   return tls == nullptr ? "" : tls->peer_name();

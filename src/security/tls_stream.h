@@ -5,6 +5,7 @@
 #include <string>
 
 #include "runtime/moving_stream.h"
+#include "runtime/priority.h"
 #include "runtime/world.h"
 #include "security/session.h"
 
@@ -16,7 +17,7 @@ class HandshakePool;
 /// the same time; its owner may destroy it while they wait. One that ends without the other side's
 /// word that it has sent all reads as an error, not as the end. It holds at most 64 KiB that are
 /// not sent and 32 KiB that are not read, beside OpenSSL's own 34 KiB while there is traffic.
-class TlsStream final : public runtime::MovableStream {
+class TlsStream final : public runtime::MovableStream, public runtime::Prioritizable {
  public:
   /// Agrees over `*stream` who both sides are; then that is the encrypted one. It stays its
   /// caller's all the time, and to close it ends the attempt. Errors: as Session::failure.
@@ -35,6 +36,7 @@ class TlsStream final : public runtime::MovableStream {
   runtime::Address peer() const override;
   bool encrypted() const override { return true; }
   std::unique_ptr<runtime::MovingStream> Depart() override;
+  void Prioritize() override;
   const std::string& peer_name() const { return peer_name_; }  ///< as Session::peer_name
 
  private:

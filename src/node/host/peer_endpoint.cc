@@ -12,6 +12,7 @@
 #include "node/host/shard_locator.h"
 #include "resilience/backoff.h"
 #include "runtime/moving_stream.h"
+#include "runtime/priority.h"
 #include "runtime/waits.h"
 
 namespace coterie::node {
@@ -42,6 +43,13 @@ BufferChain EncodeUnsentReply(std::uint64_t call) {
       call, {ErrorCode::kOverloaded, Outcome::kUnknown, "the other node could not send its reply"});
 }
 
+/// The slot of every pending call. A reply is in no budget until its caller has it, and connections
+/// are read with priority. Large replies would pile up unless their callers had priority too.
+struct ReplySlot final : runtime::Slot<Result<Buffer>> {
+  using Slot::Slot;
+  runtime::Runnable* caller = nullptr;
+  runtime::PriorityTimer priority;
+};
 }  // namespace
 
 struct PeerEndpoint::PartialReply {
@@ -150,7 +158,7 @@ runtime::Task<Result<Body>> PeerEndpoint::CallFor(NodeId to, Method method, Buff
     span.Fail(ErrorCode::kConnectFailed);
     co_return Fail(ErrorCode::kConnectFailed, "no connection to that node");
   }
-  runtime::Slot<Result<Buffer>> slot(world_.executor());
+  ReplySlot slot(world_.executor());
   struct Registration {  // withdrawn also when this frame is destroyed
     PeerEndpoint& owner;
     std::uint64_t id;
@@ -158,7 +166,9 @@ runtime::Task<Result<Body>> PeerEndpoint::CallFor(NodeId to, Method method, Buff
   } const registration{*this, id};
   calls_.emplace(id, PendingCall{to, bulk, !bulk && IsConnecting(to), &slot});
   runtime::NoteWait(waits, runtime::Waits::For::kNode, world_.Now());
-  auto answer = co_await slot.WaitUntil(deadline);
+  auto waiting = slot.WaitUntil(deadline);
+  slot.caller = &waiting.resumer;
+  auto answer = co_await waiting;
   runtime::NoteWait(waits, runtime::Waits::For::kNothing, world_.Now());
   if (!answer) answer.emplace(FailUnknown(ErrorCode::kTimedOut, "no answer from the other node"));
   span.FailIfError(*answer);
@@ -408,7 +418,10 @@ void PeerEndpoint::Resolve(NodeId from, std::uint64_t id, Result<Buffer> result,
     if (!whole) return;
     result = std::move(*whole);
   }
-  call.slot->Set(std::move(result));
+  const bool large = result && result->size() > runtime::kSmallAccountBytes;
+  auto& slot = static_cast<ReplySlot&>(*call.slot);
+  slot.Set(std::move(result));
+  if (large) slot.priority.Watch(world_.executor(), *slot.caller);
 }
 
 // ---- connections from the reactors of peers
@@ -437,6 +450,7 @@ runtime::Task<void> PeerEndpoint::ReadConnection(NodeId from, std::size_t sender
                                                  net::FrameDecoder decoder) {
   const Result<std::unique_ptr<runtime::Stream>> stream = moving->Arrive(world_);
   if (!stream) co_return;
+  runtime::Prioritize(**stream);
   const std::pair key(from, sender);
   if (runtime::Stream* const older = std::exchange(incoming_[key], stream->get())) older->Close();
   bool heard = true;

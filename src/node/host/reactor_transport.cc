@@ -9,6 +9,7 @@
 #include "node/host/transport_connections.h"
 #include "resilience/backoff.h"
 #include "runtime/moving_stream.h"
+#include "runtime/priority.h"
 
 namespace coterie::node {
 
@@ -23,13 +24,13 @@ struct ReactorTransport::Link {
   void Close() {
     lost = true;
     if (stream != nullptr) stream->Close();
-    wake.NotifyAll();
+    wake.Notify();
   }
 
   PeerState state;
   std::unique_ptr<runtime::Stream> stream;  // null: frames go through the first reactor
   SendQueue queue;
-  runtime::Notification wake;
+  runtime::PriorityNotification wake;
   bool lost = false;
   bool answered = false;
   bool closing = false;  // its last frame, kGoodbye, is queued
@@ -121,7 +122,7 @@ bool ReactorTransport::Enqueue(NodeId to, FrameType type, const net::FrameBody& 
     ++traffic.sent_messages;
     traffic.sent_bytes += bytes;
     link.queue.Push({.type = static_cast<std::uint16_t>(type), .deadline_ms = deadline_ms}, body);
-    link.wake.NotifyAll();
+    link.wake.Notify();
     return true;
   }
   // The first reactor keeps a reply for a peer that has restarted until it is connected.
@@ -171,6 +172,7 @@ runtime::Task<void> ReactorTransport::Connect(NodeId to, Link* link) {
 }
 
 runtime::Task<void> ReactorTransport::WriteUntilClosed(NodeId to, Link* link) {
+  runtime::Prioritize(*link->stream);
   runtime::Scope liveness;
   liveness.Spawn(ReadPongs(link));
   liveness.Spawn(Ping(to, link));
@@ -180,7 +182,7 @@ runtime::Task<void> ReactorTransport::WriteUntilClosed(NodeId to, Link* link) {
       co_await link->wake.Wait();
       continue;
     }
-    co_await runtime::Yield(world().executor());  // all frames of this turn leave in one write
+    co_await link->wake.Yield();  // all frames of this turn leave in one write
     const Status written = co_await link->stream->WriteChain(link->queue.Take());
     link->queue.Written();
     if (!written) link->lost = true;
@@ -202,13 +204,13 @@ runtime::Task<void> ReactorTransport::Ping(NodeId to, Link* link) {
   for (int silent = 0; silent < kReactorSilentPings; silent = link->answered ? 0 : silent + 1) {
     link->answered = false;
     link->queue.Push({.type = static_cast<std::uint16_t>(FrameType::kPing)}, {});
-    link->wake.NotifyAll();
+    link->wake.Notify();
     co_await runtime::Sleep(world().executor(), kReactorPingInterval);
     const bool unused = sparse_ && world().Now() - link->last_used >= kLinkIdleTimeout;
     if (!unused || !link->answered || !link->queue.empty() || HasCalls(to)) continue;
     link->closing = true;
     link->queue.Push({.type = static_cast<std::uint16_t>(FrameType::kGoodbye)}, {});
-    link->wake.NotifyAll();
+    link->wake.Notify();
     co_return;
   }
   link->Close();

@@ -86,7 +86,7 @@ void Transport::SetPeer(const MemberConfig& member) {
   if (!moved || peer->stream == nullptr) return;
   peer->lost = true;
   peer->stream->Close();
-  peer->wake.NotifyAll();
+  peer->wake.Notify();
 }
 
 void Transport::RemovePeer(NodeId id) {
@@ -188,6 +188,7 @@ runtime::Task<bool> Transport::RunConnection(Peer* peer) {
   peer->refused = false;
   peer->spoke = false;
   peer->pings_unanswered = 0;
+  runtime::Prioritize(*peer->stream);
   peer->queue.PushFront({.type = static_cast<std::uint16_t>(FrameType::kHello)},
                         peer->bulk_options.hello);
   MarkCallsSent(id);
@@ -200,7 +201,7 @@ runtime::Task<bool> Transport::RunConnection(Peer* peer) {
       continue;
     }
     // Everything queued in this turn leaves in one write.
-    co_await runtime::Yield(world_.executor());
+    co_await peer->wake.Yield();
     auto written = co_await peer->stream->WriteChain(peer->queue.Take());
     peer->queue.Written();
     if (!written) peer->lost = true;
@@ -257,12 +258,12 @@ runtime::Task<void> Transport::ReadUntilClosed(Peer* peer) {
       if ((*next)->type == static_cast<std::uint16_t>(FrameType::kPong)) {
         OnPong(peer->member.id, (*next)->body);
         if (peer->pings_unanswered > 0) --peer->pings_unanswered;
-        if (IsIdle(*peer)) peer->wake.NotifyAll();
+        if (IsIdle(*peer)) peer->wake.Notify();
       }
     }
   }
   peer->lost = true;
-  peer->wake.NotifyAll();
+  peer->wake.Notify();
 }
 
 void Transport::OnRefusal(Peer* peer, std::string_view body) {
@@ -301,7 +302,7 @@ runtime::Task<void> Transport::Ping(Peer* peer) {
     peer->queue.Push({.type = static_cast<std::uint16_t>(FrameType::kPing)},
                      {.first = ping.SerializeAsString()});
     ++peer->pings_unanswered;
-    peer->wake.NotifyAll();
+    peer->wake.Notify();
     const bool slow = sparse() && silent == 0;
     co_await runtime::Sleep(world_.executor(),
                             slow ? limits_.sparse_ping_interval : limits_.ping_interval);
@@ -312,7 +313,7 @@ runtime::Task<void> Transport::Ping(Peer* peer) {
                       peer->member.id.value);
     peer->lost = true;
     peer->stream->Close();  // also ends a write that the other does not take
-    peer->wake.NotifyAll();
+    peer->wake.Notify();
   }
 }
 
@@ -366,7 +367,7 @@ bool Transport::Push(Peer& peer, FrameType type, const net::FrameBody& body,
   ++traffic.sent_messages;
   traffic.sent_bytes += bytes;
   peer.queue.Push({.type = static_cast<std::uint16_t>(type), .deadline_ms = deadline_ms}, body);
-  peer.wake.NotifyAll();
+  peer.wake.Notify();
   return true;
 }
 

@@ -125,6 +125,7 @@ void Transport::Welcome(Accepted* connection, const Introduction& who) {
   if (before != nullptr) before->stream->Close();
   // Each peer has a descriptor reserved for it, so that it never crowds out a main connection.
   if (connection->bulk) connection->Uncount();
+  if (!connection->bulk) runtime::Prioritize(*connection->stream);
 }
 
 runtime::Task<void> Transport::Refuse(Accepted* connection, Error refusal) {

@@ -11,6 +11,7 @@
 #include "node/host/bulk_connection.h"
 #include "node/host/send_queue.h"
 #include "node/host/transport.h"
+#include "runtime/priority.h"
 #include "runtime/scope.h"
 #include "runtime/sync.h"
 
@@ -46,7 +47,7 @@ struct Transport::Peer {
   std::uint32_t version = 1;                   // what it said to know
   std::unique_ptr<runtime::Stream> stream;     // our connection to it, while it stands
   SendQueue queue;                             // encoded frames not yet given to the stream
-  runtime::Notification wake;                  // queue filled, or connection lost
+  runtime::PriorityNotification wake;          // queue filled, or connection lost
   std::size_t address_index = 0;               // into Addresses, modulo their number
   bool dialing = false;                        // ConnectLoop is running
   bool failed = false;  // its connection broke or could not be opened, and is being retried

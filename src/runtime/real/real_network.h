@@ -8,7 +8,7 @@
 namespace coterie::runtime {
 
 /// A connected TCP socket as a Stream.
-class RealStream final : public MovableStream {
+class RealStream final : public MovableStream, public Prioritizable {
  public:
   RealStream(Socket::Ref socket, Address peer)
       : socket_(std::move(socket)), peer_(std::move(peer)) {}
@@ -21,6 +21,7 @@ class RealStream final : public MovableStream {
   Address peer() const override { return peer_; }
   /// Null: it is closed.
   std::unique_ptr<MovingStream> Depart() override;
+  void Prioritize() override { socket_->Prioritize(); }
 
  private:
   Socket::Ref socket_;

@@ -41,8 +41,13 @@ void Socket::Closed() {
 
 void Socket::Wake(SideState& side) {
   side.ready = true;
-  if (side.waiter == nullptr) return;
-  reactor_.Post(std::exchange(side.waiter, nullptr)->resumer_);
+  Wait* const waiter = std::exchange(side.waiter, nullptr);
+  if (waiter != nullptr) Post(waiter->resumer_, waiter->priority_timer_);
+}
+
+void Socket::Post(Resumer& resumer, PriorityTimer& timer) {
+  reactor_.Post(resumer);
+  if (priority_) timer.Watch(reactor_, resumer);
 }
 
 void Socket::OnEvents(std::uint32_t events) {

@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "runtime/network.h"
+#include "runtime/priority.h"
 #include "runtime/real/reactor.h"
 
 struct sockaddr;
@@ -64,6 +65,8 @@ class Socket final : public Pollable {
   void Moved(Side side, std::size_t bytes) {
     sides_[side].tries += static_cast<int>(bytes / kBytesOfOne);
   }
+  /// Its operations resume with priority from now on.
+  void Prioritize() { priority_ = true; }
   /// Closes the descriptor; operations under way are resumed and see closed().
   void Close();
   /// Gives up the descriptor, which stays open, for another reactor; then this is closed.
@@ -91,6 +94,7 @@ class Socket final : public Pollable {
     bool timed_out_ = false;
     std::optional<Instant> deadline_;
     Resumer resumer_;
+    PriorityTimer priority_timer_;
   };
 
   /// `co_await socket.Turn(side)` before each try: yields when this side has had kTurnMax tries in
@@ -102,7 +106,7 @@ class Socket final : public Pollable {
     void await_suspend(std::coroutine_handle<> awaiting) {
       socket_.sides_[side_].tries = 0;
       resumer_.handle = awaiting;
-      socket_.reactor_.Post(resumer_);
+      socket_.Post(resumer_, priority_timer_);
     }
     void await_resume() const noexcept {}
 
@@ -110,6 +114,7 @@ class Socket final : public Pollable {
     Socket& socket_;
     Side side_;
     Resumer resumer_;
+    PriorityTimer priority_timer_;
   };
 
  private:
@@ -123,11 +128,13 @@ class Socket final : public Pollable {
   ~Socket() { Close(); }
   void Closed();
   void Wake(SideState& side);
+  void Post(Resumer& resumer, PriorityTimer& timer);
 
   Reactor& reactor_;
   int fd_;
   int references_ = 0;
   bool peer_ended_ = false;
+  bool priority_ = false;
   SideState sides_[2];
 };
 
