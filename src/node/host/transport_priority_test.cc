@@ -67,7 +67,7 @@ class BusyReactorTest : public ::testing::Test {
   void StartBusyNodes() {
     StartNodes();
     BlockOn(*world_, SendUntilHeard());
-    arrived_ = false;
+    EXPECT_TRUE(std::exchange(arrived_, false)) << "the nodes connect";
     for (int task = 0; task < kBusyTasks; ++task) scope_.Spawn(Work());
   }
 
@@ -92,7 +92,7 @@ class BusyReactorTest : public ::testing::Test {
   }
 
   Task<void> SendUntilHeard() {
-    while (!arrived_) {
+    for (int attempt = 0; attempt < 1200 && !arrived_; ++attempt) {
       nodes_[0]->Send(NodeId(2), FrameType::kRaft, "heartbeat");
       co_await runtime::Sleep(world_->executor(), 50ms);
     }
