@@ -29,6 +29,7 @@ using storage::BackupKind;
 /// So much is lost at most if the cluster is.
 constexpr Duration kKeepEvery = 10s;
 constexpr Duration kFollowEvery = 1s;
+constexpr Duration kPauseMin = 100ms;
 /// A failure that ends sooner, such as an election, is not reported.
 constexpr Duration kFailingReportedAfter = 60s;
 constexpr Duration kChunksSkippedAfter = 15s;
@@ -576,21 +577,22 @@ Status BackupArchive::Adopt(const Json& declared) {
 Status BackupArchive::FollowUntilStopped(SignalWatch& signals, const std::function<void()>& kept) {
   // The first round is kept at once, so that the manifest soon shows an archive.
   for (;;) {
-    Status followed = Follow();
-    stopping_ = followed && signals.Wait(kFollowEvery).has_value();
-    if (stopping_) {
-      for (const auto& one : followed_) {
-        if (tag_.empty() && !one->error) one->copy.retry_for = kLastWindowRetryFor;
-        if (one->required) one->copy.retry_for = copy_.retry_for;
-      }
-      followed = FollowNow();
-      if (followed) COT_TRY(SettleEffects(*this, backup_));
+    Status followed = stopping_ ? FollowNow() : Follow();
+    if (stopping_ && followed) COT_TRY(SettleEffects(*this, backup_));
+    // What was read is kept before the pause, so that a crash loses as little as possible.
+    if (stopping_ || !followed || MonotonicNow() >= keep_at_) {
+      if (CheckCluster() && followed) FollowCluster();
+      COT_TRY(Keep());
+      if (kept) kept();
+      if (stopping_ || !followed) return followed;
     }
-    if (followed && !stopping_ && MonotonicNow() < keep_at_) continue;
-    if (CheckCluster() && followed) FollowCluster();
-    COT_TRY(Keep());
-    if (kept) kept();
-    if (stopping_ || !followed) return followed;
+    const auto pause = std::clamp<Duration>(keep_at_ - MonotonicNow(), kPauseMin, kFollowEvery);
+    stopping_ = signals.Wait(pause).has_value();
+    if (!stopping_) continue;
+    for (const auto& one : followed_) {
+      if (tag_.empty() && !one->error) one->copy.retry_for = kLastWindowRetryFor;
+      if (one->required) one->copy.retry_for = copy_.retry_for;
+    }
   }
 }
 
