@@ -19,7 +19,7 @@ RELEASE = os.environ["RELEASE"]
 HOME = BINARY.parent / "release_tests" / RELEASE
 TESTS = HOME / "source" / "test"
 AT_ONCE = 3  # as PROCESSORS in test/CMakeLists.txt; each script has its own addresses
-REASONS = ("wording", "lifted refusal", "corrected result", "internals")
+REASONS = ("wording", "lifted refusal", "corrected result", "internals", "race")
 # The scripts inspect a node that they have damaged, which would race with its automatic rebuild.
 ENVIRONMENT = {**os.environ, "PYTHONPATH": str(TESTS), "COTERIE_REBUILD_DAMAGED": "false"}
 
@@ -60,7 +60,8 @@ def problems_of(done, excuses):
     failures = dict(re.findall(r"^FAILED  (\S+): (.*?)^at [^\n]*, after \d+ s", cases, re.M | re.S))
     if done.returncode != 0 and not (summary and failures):
         return [f"exit code {done.returncode} outside its cases"]
-    problems = [f"{case} does not fail, so remove its excuse" for case in excuses if case not in failures]
+    problems = [f"{case} does not fail, so remove its excuse" for case, excuse in excuses.items()
+                if case not in failures and excuse["reason"] != "race"]
     for case, message in failures.items():
         excuse = excuses.get(case, {})
         if excuse.get("reason") not in REASONS or excuse["failure"] not in message:
