@@ -183,4 +183,21 @@ def beside_every_model():
         claim(named(r"not in the backup: (.*)\.") == {"unordered"}, "and what the backup will lack", log.read_text())
 
 
-main(at_any_moment, beside_every_model)
+def with_a_pending_stop():
+    """A blocked signal stays pending across exec, so the archiver has it before its first round."""
+    signal.pthread_sigmask(signal.SIG_BLOCK, {signal.SIGTERM})
+    signal.raise_signal(signal.SIGTERM)
+
+
+def a_stop_does_not_wait_for_a_new_keyspace():
+    with tempfile.TemporaryDirectory(prefix="coterie-past-") as home, DemoCluster(nodes=1) as demo:
+        directory = Path(home) / "backup"
+        does(demo, "backup", "create", directory)
+        does(demo, "keyspace", "create", "later", "--replication", "raft")
+        done = subprocess.run([BINARY, "backup", "archive", directory], env={**os.environ, **demo.environment}, capture_output=True, text=True,
+                              preexec_fn=with_a_pending_stop, timeout=300)
+        claim(done.returncode == 0 and "until interrupted" in done.stderr, "it reads its last writes and ends", done)
+        claim("Archiving the new keyspace" not in done.stderr, "it does not begin to copy the new keyspace", done)
+
+
+main(at_any_moment, beside_every_model, a_stop_does_not_wait_for_a_new_keyspace)

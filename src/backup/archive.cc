@@ -26,7 +26,7 @@ namespace {
 
 using storage::BackupKind;
 
-/// So much is lost at most if the cluster is.
+/// The loss of the cluster loses the writes of this interval and of one more round.
 constexpr Duration kKeepEvery = 10s;
 constexpr Duration kFollowEvery = 1s;
 constexpr Duration kPauseMin = 100ms;
@@ -575,9 +575,20 @@ Status BackupArchive::Adopt(const Json& declared) {
 }
 
 Status BackupArchive::FollowUntilStopped(SignalWatch& signals, const std::function<void()>& kept) {
-  // The first round is kept at once, so that the manifest soon shows an archive.
+  const auto stops_within = [&](Duration pause) {
+    stopping_ = signals.Wait(pause).has_value();
+    if (!stopping_) return false;
+    for (const auto& one : followed_) {
+      if (tag_.empty() && !one->error) one->copy.retry_for = kLastWindowRetryFor;
+      if (one->required) one->copy.retry_for = copy_.retry_for;
+    }
+    return true;
+  };
+  // The first round of a new archive is kept at once, so that the manifest soon shows it.
   for (;;) {
     Status followed = stopping_ ? FollowNow() : Follow();
+    // Unless it knows of a stop, FollowCluster may copy a whole keyspace.
+    if (!stopping_ && followed && stops_within(0s)) continue;
     if (stopping_ && followed) COT_TRY(SettleEffects(*this, backup_));
     // What was read is kept before the pause, so that a crash loses as little as possible.
     if (stopping_ || !followed || MonotonicNow() >= keep_at_) {
@@ -586,13 +597,7 @@ Status BackupArchive::FollowUntilStopped(SignalWatch& signals, const std::functi
       if (kept) kept();
       if (stopping_ || !followed) return followed;
     }
-    const auto pause = std::clamp<Duration>(keep_at_ - MonotonicNow(), kPauseMin, kFollowEvery);
-    stopping_ = signals.Wait(pause).has_value();
-    if (!stopping_) continue;
-    for (const auto& one : followed_) {
-      if (tag_.empty() && !one->error) one->copy.retry_for = kLastWindowRetryFor;
-      if (one->required) one->copy.retry_for = copy_.retry_for;
-    }
+    stops_within(std::clamp<Duration>(keep_at_ - MonotonicNow(), kPauseMin, kFollowEvery));
   }
 }
 

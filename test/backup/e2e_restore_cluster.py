@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """All nodes are lost under load, and `backup restore --everything` brings the cluster back, as its clients see it.
 
-LONG=1 uses every data model on four nodes, more kills, and the manual's bound of 15 s. SEED draws other kills."""
+LONG=1 uses every data model on four nodes, more kills, and a loss of at most 15 s. SEED draws other kills."""
 
 import contextlib
 import json
