@@ -153,8 +153,9 @@ def a_node_without_a_majority_does_not_deny_a_topic(demo):
     kept, topic = BROKER.ask("Metadata", topics=[{"name": "kept"}, {"name": "unseen"}], allow_auto_topic_creation=False)["topics"]
     claim(kept["error_code"] in ("NONE", "LEADER_NOT_AVAILABLE"), "an existing topic is not denied", kept)
     claim(topic["error_code"] == "LEADER_NOT_AVAILABLE", "the client is to ask again", topic)
-    described = BROKER.ask("DescribeConfigs", resources=[{"resource_type": 2, "resource_name": "unseen"}])["results"][0]
-    claim(described["error_code"] == "REQUEST_TIMED_OUT", "also for its settings", described)
+    for name, answers in {"unseen": ("REQUEST_TIMED_OUT",), "kept": ("NONE", "REQUEST_TIMED_OUT")}.items():
+        described = BROKER.ask("DescribeConfigs", resources=[{"resource_type": 2, "resource_name": name}])["results"][0]
+        claim(described["error_code"] in answers, "also for its settings", described)
     listed = None
     with contextlib.suppress(ConnectionError):
         listed = BROKER.ask("Metadata")
