@@ -1,9 +1,10 @@
-cmake_minimum_required(VERSION 3.25)
+cmake_minimum_required(VERSION 4.4)
 project(coterie VERSION 0.1.0 LANGUAGES CXX)
 
 set(CMAKE_CXX_STANDARD 23)
 set(CMAKE_CXX_STANDARD_REQUIRED ON)
 set(CMAKE_CXX_EXTENSIONS OFF)
+set(CMAKE_CXX_SCAN_FOR_MODULES OFF)
 set(CMAKE_EXPORT_COMPILE_COMMANDS ON)
 set(CMAKE_RUNTIME_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR}/bin)
 
@@ -14,6 +15,7 @@ option(COTERIE_TESTS "build the tests, which need more packages than the binary"
 option(COTERIE_FUZZ "instrument all code for libFuzzer" OFF)
 option(COTERIE_BATCHES "compile several sources as one: quicker from nothing, slower after a small change" ON)
 
+include(cmake/toolchain.cmake)
 include(cmake/pinned.cmake)
 include(cmake/coterie.cmake)
 include(cmake/layers.cmake)

@@ -3,8 +3,9 @@
 BUILD := build/release
 BINARY := $(BUILD)/coterie
 JOBS ?= $(shell nproc)
-CONFIGURE := cmake -Wno-dev --log-level=WARNING --preset
+CONFIGURE := cmake -Wno-author --log-level=WARNING --preset
 RUN_TESTS = tools/run_tests.py --jobs $(JOBS) $(ARGS)
+TEST_PYTHON := build/tools/python/bin/python
 SELECTION = --pattern '$(value T)' --label '$(AREA)'
 export PATH := $(CURDIR)/build/tools/bin:$(PATH)
 SOURCES = git ls-files -z --cached --others --exclude-standard -- 'src/*.cc' 'src/*.h' \
@@ -113,7 +114,7 @@ upgrade: test-configure ## upgrade and roll back a live cluster of an older bina
 bench: test-configure ## run the benchmarks, or those that match ONLY=, and rewrite docs/performance.md
 	@ninja -C $(BUILD) -j $(JOBS) coterie kafka_load
 	@ctest --test-dir $(BUILD) --output-on-failure -R '^(kafka|kurrent)_clients_packages$$'
-	/usr/bin/python3 bench/report.py '$(ONLY)'
+	$(TEST_PYTHON) bench/report.py '$(ONLY)'
 
 fuzz: test-packages ## fuzz every parser for FUZZ_SECONDS= each (default 30), or only TARGET=
 	$(CONFIGURE) fuzz >/dev/null
@@ -128,13 +129,13 @@ lint: test-configure ## the project's own rules on all files, and the linters on
 tidy: lint
 
 format: test-packages ## rewrite sources in the project's layout
-	@$(SOURCES) | xargs -0 -r clang-format-19 -i
+	@$(SOURCES) | xargs -0 -r clang-format-22 -i
 
 docs: test-configure ## check the manual: its commands, its links and its generated pages
 	@$(RUN_TESTS) only --pattern '^docs_'
 
-reference: build ## regenerate the reference pages of the manual
-	@for tool in tools/doc_*.py; do /usr/bin/python3 $$tool --binary $(BINARY) --write || exit; done
+reference: test-packages build ## regenerate the reference pages of the manual
+	@for tool in tools/doc_*.py; do $(TEST_PYTHON) $$tool --binary $(BINARY) --write || exit; done
 
 clean: ## remove every build
 	rm -rf build

@@ -12,13 +12,15 @@ Nothing here passes or fails.
 
 import json
 import subprocess
+import sys
 import threading
 import time
 
-import redis
-
-from compare import Coterie, arguments, cpu_seconds, in_turns
+from compare import ROOT, Coterie, arguments, cpu_seconds, in_turns
 from queues import Client
+
+sys.path.insert(0, str(ROOT / "test"))
+from support.redis_client import plain_redis  # type: ignore[import-not-found]  # noqa: E402
 
 BY_GROUP = "SELECT split_part(key, '-', 2) AS kind, count(*) AS n, max(value::int) AS most FROM main GROUP BY 1"
 SUMS = "SELECT split_part(key, '-', 2) AS kind, count(*) AS n, sum(value::int) AS total FROM main GROUP BY 1"
@@ -34,7 +36,7 @@ def coterie(system, *words):
 def client(system, node, keyspace):
     listed = json.loads(coterie(system, "keyspace", "list", "--output", "json").stdout)
     number = next(one["redis_database"] for one in listed if one["name"] == keyspace)
-    return redis.Redis(host=system.endpoints[node].split(":")[0], port=6379, db=number, decode_responses=True)
+    return plain_redis(host=system.endpoints[node].split(":")[0], port=6379, db=number, decode_responses=True)
 
 
 def write(system, rate, until):

@@ -37,9 +37,9 @@ endif()
 
 # A package upgrade replaces headers with files that keep the time at which the package was built, which is earlier than any precompiled
 # header. Ninja therefore sees no change, while clang refuses the precompiled header. This file changes whenever such a package does.
-execute_process(COMMAND dpkg-query --show clang-19 libclang-common-19-dev libc6-dev linux-libc-dev "libstdc++-*-dev" libfmt-dev
-                        libprotobuf-dev libgtest-dev OUTPUT_VARIABLE COTERIE_HEADER_PACKAGES ERROR_QUIET)
-file(CONFIGURE OUTPUT ${CMAKE_BINARY_DIR}/precompiled/packages.txt CONTENT "${COTERIE_HEADER_PACKAGES}")
+execute_process(COMMAND dpkg-query --show clang-22 libclang-common-22-dev libc6-dev linux-libc-dev libfmt-dev libprotobuf-dev libgtest-dev
+                OUTPUT_VARIABLE COTERIE_HEADER_PACKAGES ERROR_QUIET)
+file(CONFIGURE OUTPUT ${CMAKE_BINARY_DIR}/precompiled/packages.txt CONTENT "${COTERIE_HEADER_PACKAGES}GCC ${GXX_VERSION}\n")
 
 # coterie_precompile(NAME HEADER FLAGS...): HEADER, by default in cmake/precompiled/, compiled once with the flags of everything else and
 # FLAGS. Its .sum is what ccache takes for its content: the file itself names the folder that it was made in.
@@ -50,7 +50,7 @@ function(coterie_precompile name header)
   get_directory_property(definitions COMPILE_DEFINITIONS)
   list(TRANSFORM definitions PREPEND -D)
   separate_arguments(flags UNIX_COMMAND "${CMAKE_CXX_FLAGS}")
-  set(compile ${CMAKE_CXX_COMPILER} ${flags} -std=c++2b ${options} ${definitions} ${ARGN} -I${CMAKE_SOURCE_DIR}/src
+  set(compile ${CMAKE_CXX_COMPILER} ${flags} -std=c++${CMAKE_CXX_STANDARD} ${options} ${definitions} ${ARGN} -I${CMAKE_SOURCE_DIR}/src
               -I${CMAKE_BINARY_DIR}/made -isystem ${CMAKE_BINARY_DIR}/proto -x c++-header ${header})
   list(JOIN compile " " preprocess)
   add_custom_command(
@@ -128,7 +128,6 @@ add_custom_target(coterie_generated_headers)
 
 # coterie_make_batches(): after all targets are declared.
 function(coterie_make_batches)
-  find_program(PYTHON3 python3 REQUIRED)
   get_property(targets GLOBAL PROPERTY COTERIE_BATCHED)
   set(lines)
   foreach(target ${targets})
@@ -138,7 +137,7 @@ function(coterie_make_batches)
   endforeach()
   set(out ${CMAKE_BINARY_DIR}/batches)
   file(WRITE ${out}/sources.tsv "${lines}")
-  execute_process(COMMAND ${PYTHON3} ${CMAKE_SOURCE_DIR}/tools/batches.py ${CMAKE_SOURCE_DIR}/src ${out}/sources.tsv ${out}
+  execute_process(COMMAND ${COTERIE_PYTHON} ${CMAKE_SOURCE_DIR}/tools/batches.py ${CMAKE_SOURCE_DIR}/src ${out}/sources.tsv ${out}
                   COMMAND_ERROR_IS_FATAL ANY)
   include(${out}/targets.cmake)
 endfunction()

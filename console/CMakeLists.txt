@@ -1,6 +1,5 @@
 # Bundles the web console, and compiles it into a library for the admin API.
 find_program(NPM npm REQUIRED)
-find_program(PYTHON3 python3 REQUIRED)
 set(here ${CMAKE_CURRENT_SOURCE_DIR})
 set(out ${CMAKE_CURRENT_BINARY_DIR})
 
@@ -14,7 +13,7 @@ file(GLOB_RECURSE sources CONFIGURE_DEPENDS src/*)
 add_custom_command(
   OUTPUT ${out}/assets.cc
   COMMAND node_modules/.bin/esbuild src/app.tsx src/style.css --bundle --minify --target=es2022 --log-level=warning --outdir=${out}
-  COMMAND ${PYTHON3} embed.py ${out}/assets.cc src/index.html src/icon.svg ${out}/app.js ${out}/style.css
+  COMMAND ${COTERIE_PYTHON} embed.py ${out}/assets.cc src/index.html src/icon.svg ${out}/app.js ${out}/style.css
   DEPENDS ${sources} embed.py tsconfig.json ${here}/node_modules/.package-lock.json WORKING_DIRECTORY ${here} VERBATIM)
 
 add_library(coterie_console STATIC EXCLUDE_FROM_ALL ${out}/assets.cc)

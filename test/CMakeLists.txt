@@ -1,9 +1,6 @@
 # Tests of whole clusters: real processes and unmodified clients. Each has loopback addresses of its own (demo_cluster.py), and none
 # asserts on time, so they run side by side. TIMEOUT only ends a hang; claims.py has a lower limit that also says where it was.
 
-# Debian's interpreter has Debian's python3-redis and python3-psycopg2.
-find_program(DEBIAN_PYTHON3 python3 PATHS /usr/bin NO_DEFAULT_PATH REQUIRED)
-
 # A script's area is the name of its folder. This table has the areas of the scripts that are not in an area's folder.
 set(COTERIE_SCRIPT_AREAS
     "backup=e2e_backup.*"
@@ -36,10 +33,10 @@ function(coterie_script_area script out)
   set(${out} ${area} PARENT_SCOPE)
 endfunction()
 
-# coterie_script_test(NAME SCRIPT LABELS ... [ARGS ...] [ENVIRONMENT ...] [PACKAGES ...] [TIMEOUT SECONDS])
+# coterie_script_test(NAME SCRIPT LABELS ... [ARGS ...] [ENVIRONMENT ...] [PACKAGES ...] [TIMEOUT SECONDS] [PYTHON PATH])
 function(coterie_script_test name script)
-  cmake_parse_arguments(ARG "" "TIMEOUT" "LABELS;ARGS;ENVIRONMENT;PACKAGES" TIMEOUT 1200 ${ARGN})
-  add_test(NAME ${name} COMMAND ${DEBIAN_PYTHON3} ${CMAKE_CURRENT_SOURCE_DIR}/${script} ${ARG_ARGS})
+  cmake_parse_arguments(ARG "" "TIMEOUT;PYTHON" "LABELS;ARGS;ENVIRONMENT;PACKAGES" TIMEOUT 1200 PYTHON ${COTERIE_TEST_PYTHON} ${ARGN})
+  add_test(NAME ${name} COMMAND ${ARG_PYTHON} ${CMAKE_CURRENT_SOURCE_DIR}/${script} ${ARG_ARGS})
   # Python compiles each module once for all tests, and writes the bytecode outside the source tree.
   set(environment PYTHONDONTWRITEBYTECODE= PYTHONPYCACHEPREFIX=${CMAKE_BINARY_DIR}/pycache PYTHONPATH=${CMAKE_CURRENT_SOURCE_DIR}
                   ${ARG_ENVIRONMENT})
@@ -71,12 +68,12 @@ function(coterie_sanitized_cluster_test script)
   endif()
 endfunction()
 
-# coterie_packages(FOLDER [NAME TEST] [INTO DIRECTORY] [USERS PATTERN]): a fixture that installs the third-party packages which FOLDER
-# describes, into a directory of the same name beside the binary. A test asks for it with PACKAGES, or its name matches USERS.
+# coterie_packages(FOLDER [NAME TEST] [INTO DIRECTORY] [USERS PATTERN] [PYTHON PATH]): a fixture that installs the third-party packages
+# which FOLDER describes, into a directory of the same name beside the binary. A test asks for it with PACKAGES, or its name matches USERS.
 function(coterie_packages folder)
   cmake_path(GET folder FILENAME fixture)
   cmake_parse_arguments(ARG "" "NAME;INTO;USERS" "" NAME ${fixture}_packages INTO ${fixture} USERS "^$" ${ARGN})
-  coterie_script_test(${ARG_NAME} redis_software/packages.py LABELS packages
+  coterie_script_test(${ARG_NAME} redis_software/packages.py ${ARG_UNPARSED_ARGUMENTS} LABELS packages
                       ARGS ${CMAKE_BINARY_DIR}/${ARG_INTO} ${CMAKE_CURRENT_SOURCE_DIR}/${folder})
   set_tests_properties(${ARG_NAME} PROPERTIES FIXTURES_SETUP ${fixture})
   get_directory_property(users TESTS)
@@ -120,7 +117,8 @@ coterie_cluster_test(damaged_reads_long operations/e2e_damaged_reads.py ENVIRONM
 coterie_cluster_test(damage_under_load_long operations/damage_under_load_long.py)
 set(releases b47999b3 b8ffa85e)
 foreach(release ${releases})
-  coterie_cluster_test(release_${release}_long compatibility/release_tests.py ENVIRONMENT RELEASE=${release} TIMEOUT 43200)
+  coterie_cluster_test(release_${release}_long compatibility/release_tests.py ENVIRONMENT RELEASE=${release} TIMEOUT 43200
+                       PYTHON /usr/bin/python3)  # it has the libraries for which the release's scripts were written
   set_tests_properties(release_${release}_long PROPERTIES PROCESSORS 3)
 endforeach()
 # The latest release is built in the directory that `make upgrade` uses.
@@ -277,6 +275,9 @@ endforeach()
 foreach(folder debezium flink flyway hadoop jaeger jdbc_software spark spring_cloud_aws web_libraries zipkin)
   coterie_packages(applications/${folder})
 endforeach()
-foreach(folder libraries mlflow node prefect superset synapse wagtail)
+foreach(folder libraries mlflow node prefect synapse wagtail)
   coterie_packages(applications/postgres_applications/${folder} NAME postgres_${folder}_packages INTO postgres_applications/${folder})
 endforeach()
+# Superset supports no Python after 3.12.
+coterie_packages(applications/postgres_applications/superset PYTHON /usr/bin/python3
+                 NAME postgres_superset_packages INTO postgres_applications/superset)

@@ -16,6 +16,7 @@ from pathlib import Path
 import redis
 
 from demo_cluster import BINARY, DemoCluster, claim, does, main, wait_for
+from support.redis_client import plain_redis
 from e2e_ranges import create
 
 KEYS, SECONDS = 30, 25
@@ -27,7 +28,7 @@ def databases(demo):
 
 
 def client(demo, name):
-    return redis.Redis(demo.nodes["n1"]["address"], 6379, db=databases(demo)[name], socket_timeout=60, decode_responses=True)
+    return plain_redis(demo.nodes["n1"]["address"], 6379, db=databases(demo)[name], socket_timeout=60, decode_responses=True)
 
 
 class Ledger(threading.Thread):

@@ -10,6 +10,7 @@ import time
 import redis
 
 from demo_cluster import DemoCluster, claim, main, wait_for
+from support.redis_client import plain_redis
 
 CART, MAIN, LOCK = 0, 1, 2  # the demo's databases
 CONVERGED_SECONDS = 5
@@ -17,7 +18,7 @@ GAP_SECONDS = 0.3
 
 
 def client(demo, name, database, timeout=60):  # it only ends a hang: a node refuses after 7 s
-    return redis.Redis(host=demo.nodes[name]["address"], port=6379, db=database, socket_timeout=timeout,
+    return plain_redis(host=demo.nodes[name]["address"], port=6379, db=database, socket_timeout=timeout,
                        socket_connect_timeout=timeout, decode_responses=True)
 
 

@@ -7,9 +7,8 @@ import threading
 import urllib.error
 import urllib.request
 
-import redis
-
 from demo_cluster import DemoCluster, claim, main, run, wait_for
+from support.redis_client import plain_redis
 from e2e_ranges import create, transact
 
 EACH, ACCOUNTS = 100, ["alice", "bob", "mallory", "trent", "victor"]
@@ -75,7 +74,7 @@ class CartFollower(Follower):
 
 def carts_are_followed(demo):
     """Redis clients write at every node, one of which is killed."""
-    clients = [redis.Redis(host=node["address"], port=6379, decode_responses=True, socket_timeout=60) for node in demo.nodes.values()]
+    clients = [plain_redis(host=node["address"], port=6379, decode_responses=True, socket_timeout=60) for node in demo.nodes.values()]
     wait_for("cart takes writes", lambda: clients[0].set("greeting", "hello"))
     clients[0].sadd("basket", "milk", "bread")
     follower = CartFollower(demo, "cart")

@@ -13,6 +13,7 @@ import socket
 import threading
 
 from patroni.dcs.etcd3 import Etcd3
+from patroni.postgresql.mpp import get_mpp
 
 from demo_cluster import DemoCluster, claim, main, wait_for
 
@@ -39,7 +40,7 @@ def post(demo, node, path, body, timeout=60):
 def patroni(demo, name, **more):
     """What a Patroni of that name has of etcd: leases, a cache that a streaming watch keeps fresh, conditional puts."""
     return Etcd3({"scope": "pg", "name": name, "ttl": 180, "loop_wait": 1, "retry_timeout": 60,
-                  "hosts": [f"{node['address']}:2379" for node in demo.nodes.values()], **more})
+                  "hosts": [f"{node['address']}:2379" for node in demo.nodes.values()], **more}, get_mpp({}))
 
 
 def leader_key(demo):
@@ -76,12 +77,11 @@ def patroni_keeps_its_leader_key_through_a_failover(demo):
     claim(demo.coterie("fault", "kill", demo.leader()).code == 0, "the leading node is killed")
     for lsn in range(100, 105):
         wait_for("the first sees the cluster", in_spite_of_failover(first.get_cluster))
-        wait_for("the first prolongs its leadership", in_spite_of_failover(lambda lsn=lsn: first.update_leader(str(lsn))))
+        wait_for("the first prolongs its leadership", in_spite_of_failover(lambda lsn=lsn: first.update_leader(first.get_cluster(), lsn)))
     claim(leader_key(demo) == before, "it is the same key, of the same lease", before, leader_key(demo))
-    wait_for("the second hears on", in_spite_of_failover(lambda: second.get_cluster().last_lsn == 104))
+    wait_for("the second hears on", in_spite_of_failover(lambda: second.get_cluster().status.last_lsn == 104))
 
-    first.get_cluster()
-    claim(first.delete_leader(), "the first steps down")
+    claim(first.delete_leader(first.get_cluster().leader), "the first steps down")
     wait_for("the second hears of that", in_spite_of_failover(lambda: not second.get_cluster().leader))
     claim(second.attempt_to_acquire_leader(), "the second becomes leader")
     claim(leader_key(demo)["name"] == "two", "the key says so")

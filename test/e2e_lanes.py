@@ -4,15 +4,14 @@ them and are seen by each, replicas agree, and what was acknowledged is there af
 
 import random
 
-import redis
-
 from demo_cluster import DemoCluster, claim, main, wait_for
+from support.redis_client import plain_redis
 
 KEYS = 3000
 
 
 def client(demo, name):
-    return redis.Redis(host=demo.nodes[name]["address"], port=6379, db=demo.database, socket_timeout=60,
+    return plain_redis(host=demo.nodes[name]["address"], port=6379, db=demo.database, socket_timeout=60,
                        decode_responses=True)
 
 
@@ -27,7 +26,7 @@ def live_on_several_lanes(demo):
     for number in range(300):
         for one in clients:
             one.get(f"of{number % 30}")
-    seen = redis.Redis(host=demo.nodes["n1"]["address"], decode_responses=True)
+    seen = plain_redis(host=demo.nodes["n1"]["address"], decode_responses=True)
     lanes = {entry["lane"] for entry in seen.client_list() if entry["name"].startswith("c")}
     claim(lanes == {"0", "1", "2"}, "connections live on all lanes", lanes)
     wait_for("what other lanes served is counted", lambda: seen.info("commandstats")["cmdstat_get"]["calls"] >= 300 * len(clients))

@@ -11,6 +11,7 @@ import time
 import redis
 
 from demo_cluster import DemoCluster, claim, main, wait_for
+from support.redis_client import plain_redis
 
 KEYSPACES = {"stock": ("sync",), "orders": ("semi-sync", "--copies", "1"), "clicks": ("async",)}
 
@@ -38,7 +39,7 @@ def what_a_cut_off_async_primary_took_is_listed():
     with DemoCluster() as demo:
         made = wait_for("clicks is made", lambda: create(demo, "clicks", KEYSPACES["clicks"]))
         old = wait_for("it has a primary", lambda: leadership(demo, "clicks")["primary"])
-        connect = lambda name: redis.Redis(host=demo.nodes[name]["address"], port=6379, db=made["redis_database"],
+        connect = lambda name: plain_redis(host=demo.nodes[name]["address"], port=6379, db=made["redis_database"],
                                            socket_timeout=60, decode_responses=True)
         claim(connect(old).set("before", "1"), "a write before the partition")
         wait_for("its copies have it", lambda: all(eventually(connect(name), "before") == "1" for name in demo.nodes))
@@ -78,7 +79,7 @@ def lost_writes_are_readable_and_outlive_a_drain():
         made = wait_for("clicks is made", lambda: create(demo, "clicks", KEYSPACES["clicks"]))
         wait_for("all are in sync", lambda: len(leadership(demo, "clicks")["in_sync"]) == 3)
         old = leadership(demo, "clicks")["primary"]
-        client = redis.Redis(host=demo.nodes[old]["address"], port=6379, db=made["redis_database"], socket_timeout=60)
+        client = plain_redis(host=demo.nodes[old]["address"], port=6379, db=made["redis_database"], socket_timeout=60)
         client.set("before", "1")
         shard = next(one for one in demo.coterie("keyspace", "list", "--output", "json").json() if one["name"] == "clicks")["shards"][0]
         copies = ",".join(replica["name"] for replica in shard["replicas"] if replica["name"] != old)
@@ -109,7 +110,7 @@ def copies_elsewhere_have_the_log_from_each_other():
         relay, behind = ("n3", "n4") if primary in ("n1", "n2") else ("n1", "n2")
         passes = f"{relay} passes the log on to {behind}"
         wait_for(f"{passes}", lambda: passes in " ".join(demo.coterie("status").out.split()))
-        connect = lambda name: redis.Redis(host=demo.nodes[name]["address"], port=6379, db=made["redis_database"],
+        connect = lambda name: plain_redis(host=demo.nodes[name]["address"], port=6379, db=made["redis_database"],
                                            socket_timeout=60, decode_responses=True)
         claim(connect(primary).set("x", "1"), "a write")
         wait_for("the copy behind it has it", lambda: eventually(connect(behind), "x") == "1")
@@ -124,7 +125,7 @@ def a_write_with_fewer_copies_is_told_so():
     with DemoCluster() as demo:
         made = wait_for("orders is made", lambda: create(demo, "orders", ("semi-sync", "--copies", "2", "--on-timeout", "degrade")))
         wait_for("all are in sync", lambda: len(leadership(demo, "orders")["in_sync"]) == 3)
-        connect = lambda name: redis.Redis(host=demo.nodes[name]["address"], port=6379, db=made["redis_database"], socket_timeout=60)
+        connect = lambda name: plain_redis(host=demo.nodes[name]["address"], port=6379, db=made["redis_database"], socket_timeout=60)
         copies = lambda name, wanted, ms: (connect(name).set("x", "1"), connect(name).wait(wanted, ms))[1]
         claim([copies(name, 2, 5000) for name in demo.nodes] == [2, 2, 2], "two copies have it")
         primary = leadership(demo, "orders")["primary"]
@@ -141,7 +142,7 @@ def a_write_with_fewer_copies_is_told_so():
 def what_it_promises_changes_while_it_serves():
     with DemoCluster() as demo:
         made = wait_for("clicks is made", lambda: create(demo, "clicks", KEYSPACES["clicks"]))
-        client = redis.Redis(host=demo.nodes["n1"]["address"], port=6379, db=made["redis_database"], socket_timeout=60,
+        client = plain_redis(host=demo.nodes["n1"]["address"], port=6379, db=made["redis_database"], socket_timeout=60,
                              decode_responses=True)
         wait_for("all are in sync", lambda: len(leadership(demo, "clicks")["in_sync"]) == 3)
         for number, ack in enumerate((("semi-sync", "--copies", "2"), ("sync",), ("async",), ("sync",))):

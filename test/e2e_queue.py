@@ -9,6 +9,7 @@ import time
 import redis
 
 from demo_cluster import DemoCluster, claim, main, wait_for
+from support.redis_client import plain_redis
 
 MAIN = 1  # the demo's raft keyspace
 NODES = ["n1", "n2", "n3"]
@@ -16,7 +17,7 @@ JOBS = 600
 
 
 def client(demo, name, timeout=60):
-    return redis.Redis(host=demo.nodes[name]["address"], port=6379, db=MAIN, socket_timeout=timeout,
+    return plain_redis(host=demo.nodes[name]["address"], port=6379, db=MAIN, socket_timeout=timeout,
                        decode_responses=True)
 
 

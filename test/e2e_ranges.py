@@ -13,6 +13,7 @@ from concurrent.futures import ThreadPoolExecutor
 import redis
 
 from demo_cluster import DemoCluster, claim, does, main, wait_for
+from support.redis_client import plain_redis
 
 ACCOUNTS = ["alice", "bob", "carol", "dave", "erin", "mallory", "oscar", "trent", "victor", "walter"]
 EACH = 100
@@ -40,7 +41,7 @@ def connect(demo, node, keyspace="bank"):
     """A Redis client of the keyspace."""
     number = next(one for one in demo.coterie("keyspace", "list", "--output", "json").json()
                   if one["name"] == keyspace)["redis_database"]
-    return redis.Redis(host=demo.nodes[node]["address"], port=6379, db=number, socket_timeout=60, decode_responses=True)
+    return plain_redis(host=demo.nodes[node]["address"], port=6379, db=number, socket_timeout=60, decode_responses=True)
 
 
 def move(client, giver, taker, amount):

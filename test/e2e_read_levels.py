@@ -10,12 +10,13 @@ import urllib.request
 import redis
 
 from demo_cluster import DemoCluster, claim, main, wait_for
+from support.redis_client import plain_redis
 
 MAIN, CART = 1, 0  # databases
 
 
 def connect(demo, name, database=MAIN):
-    return redis.Redis(host=demo.nodes[name]["address"], port=6379, db=database, socket_timeout=60, decode_responses=True,
+    return plain_redis(host=demo.nodes[name]["address"], port=6379, db=database, socket_timeout=60, decode_responses=True,
                        single_connection_client=True)
 
 
@@ -23,7 +24,7 @@ def refusal(ask):
     try:
         return f"served: {ask()}"
     except redis.RedisError as error:
-        return str(error)
+        return f"{error.status_code} {error}"
 
 
 def post(demo, name, key, **metadata):

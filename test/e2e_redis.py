@@ -12,12 +12,13 @@ from pathlib import Path
 import redis
 
 from demo_cluster import DemoCluster, claim, main, wait_for
+from support.redis_client import plain_redis
 
 CART, MAIN, LOCK = 0, 1, 2  # the demo's databases
 
 
 def client(demo, name, database, **more):
-    return redis.Redis(host=demo.nodes[name]["address"], port=6379, db=database, socket_timeout=60,
+    return plain_redis(host=demo.nodes[name]["address"], port=6379, db=database, socket_timeout=60,
                        decode_responses=True, **more)
 
 

@@ -6,10 +6,9 @@ they use."""
 import sys
 from pathlib import Path
 
-import redis
-
 from demo_cluster import BINARY, DemoCluster, main, wait_for
 from software import fetched, work_while_a_node_dies
+from support.redis_client import plain_redis
 
 MAIN = 1  # the demo's raft keyspace
 SOURCES = Path(__file__).resolve().parent / "redis_software"
@@ -31,7 +30,7 @@ def work_goes_on_without_the_leader():
     with DemoCluster() as demo:
         victim = demo.leader()
         addresses = [node["address"] for name, node in demo.nodes.items() if name != victim]
-        client = redis.Redis(host=addresses[0], db=MAIN, socket_timeout=30)
+        client = plain_redis(host=addresses[0], db=MAIN, socket_timeout=30)
         serves = lambda: client.set("ready", 1)
         wait_for("the keyspace serves", serves)
         work_while_a_node_dies(demo, victim, {language: PROGRAMS[language] for language in there}, [*addresses, str(MAIN)], serves)

@@ -8,9 +8,8 @@ import signal
 import socket
 import subprocess
 
-import redis
-
 from demo_cluster import BINARY, DemoCluster, claim, main, run, wait_for
+from support.redis_client import plain_redis
 
 MAIN = 1  # the demo's raft keyspace
 LIBRARY = """#!lua name=lib
@@ -22,8 +21,8 @@ class CachingClient:
     """Keeps what it has read until the server says that it changed."""
 
     def __init__(self, address):
-        self.client = redis.Redis(host=address, db=MAIN, decode_responses=True, single_connection_client=True)
-        self.told = redis.Redis(host=address, db=MAIN, decode_responses=True).pubsub()
+        self.client = plain_redis(host=address, db=MAIN, decode_responses=True, single_connection_client=True)
+        self.told = plain_redis(host=address, db=MAIN, decode_responses=True).pubsub()
         self.told.subscribe("__redis__:invalidate")
         self.told.get_message(timeout=60)
         self.cache = {}
@@ -50,10 +49,10 @@ def cli(address, *words, stdin="", timeout=300):
 
 def a_cache_is_told_of_changes(demo, here, there):
     cached = CachingClient(here)
-    listed = redis.Redis(host=here, db=MAIN).client_list(_type="pubsub")
+    listed = plain_redis(host=here, db=MAIN).client_list(_type="pubsub")
     claim(len(listed) == 1, "one client subscribes", listed)
     cached.track(listed[0]["id"])
-    other = redis.Redis(host=there, db=MAIN, decode_responses=True)
+    other = plain_redis(host=there, db=MAIN, decode_responses=True)
     other.set("cached", "1")
     wait_for("the first value", lambda: cached.get("cached") == "1")
     other.set("cached", "2")
@@ -65,12 +64,12 @@ def a_cache_is_told_of_changes(demo, here, there):
 
 
 def events_are_told(here, there):
-    listener = redis.Redis(host=here, db=MAIN, decode_responses=True)
+    listener = plain_redis(host=here, db=MAIN, decode_responses=True)
     claim(listener.config_set("notify-keyspace-events", "Ex$"), "the setting is taken")
     events = listener.pubsub()
     events.psubscribe(f"__keyevent@{MAIN}__:*")
     events.get_message(timeout=60)
-    writer, seen = redis.Redis(host=there, db=MAIN), []
+    writer, seen = plain_redis(host=there, db=MAIN), []
 
     def heard(event, key):
         message = events.get_message(timeout=1)
@@ -106,7 +105,7 @@ def redis_server(directory):
     server = subprocess.Popen(["redis-server", "--port", str(port), "--bind", "127.0.0.1", "--save", "", "--dir", str(directory)],
                               stdout=subprocess.DEVNULL)
     try:
-        peer = redis.Redis(port=port, decode_responses=True)
+        peer = plain_redis(port=port, decode_responses=True)
 
         wait_for("redis-server answers", peer.ping)
         yield peer
@@ -137,7 +136,7 @@ def a_file_is_imported(demo, here, there):
         expected = {key: contents(peer, key) for key in keys}
     done = demo.coterie("import", "redis", demo.path / "dump.rdb", "--keyspace", "main", "--to", f"{here}:6379", "--output", "json")
     claim(done.code == 0 and done.json()["keys"] == len(keys) and not done.json()["refused"], "a file is imported", done)
-    other = redis.Redis(host=there, db=MAIN, decode_responses=True)
+    other = plain_redis(host=there, db=MAIN, decode_responses=True)
     for key in keys:
         got = contents(other, key)
         claim(got == expected[key], f"{key} is what it was", got, expected[key])
@@ -153,7 +152,7 @@ def a_running_server_is_followed(demo):
     """Counters and lists show a change that is made twice, or not at all."""
     victim = demo.leader()
     addresses = sorted((node["address"] for node in demo.nodes.values()), key=lambda one: one != demo.nodes[victim]["address"])
-    target = redis.Redis(host=addresses[1], db=MAIN, decode_responses=True, socket_timeout=60)
+    target = plain_redis(host=addresses[1], db=MAIN, decode_responses=True, socket_timeout=60)
     with redis_server(demo.path) as peer:
         peer.rpush("moving", *range(100))
         source = f"127.0.0.1:{peer.connection_pool.connection_kwargs['port']}"
@@ -184,13 +183,13 @@ def a_running_server_is_followed(demo):
 def all_of_it():
     with DemoCluster(nodes=3) as demo:
         here, there, third = (node["address"] for node in demo.nodes.values())
-        client = redis.Redis(host=here, db=MAIN, socket_timeout=60)
+        client = plain_redis(host=here, db=MAIN, socket_timeout=60)
 
         wait_for("the keyspace serves", lambda: client.set("ready", 1))
         a_cache_is_told_of_changes(demo, here, there)
         events_are_told(here, third)
         claim(client.execute_command("FUNCTION", "LOAD", LIBRARY) == b"lib", "a library is loaded")
-        claim(redis.Redis(host=there, db=MAIN).execute_command("FCALL", "add", 1, "sum", 7) == 7, "and called at another node")
+        claim(plain_redis(host=there, db=MAIN).execute_command("FCALL", "add", 1, "sum", 7) == 7, "and called at another node")
         tools_work(here)
         a_file_is_imported(demo, here, there)
         a_running_server_is_followed(demo)

@@ -9,6 +9,7 @@ import redis
 from redis.lock import Lock
 
 from demo_cluster import DemoCluster, claim, main, wait_for
+from support.redis_client import plain_redis
 
 MAIN = 1  # the demo's raft keyspace
 
@@ -32,7 +33,7 @@ return 1
 
 
 def clients(demo):
-    return [redis.Redis(host=node["address"], port=6379, db=MAIN, socket_timeout=60, decode_responses=True)
+    return [plain_redis(host=node["address"], port=6379, db=MAIN, socket_timeout=60, decode_responses=True)
             for node in demo.nodes.values()]
 
 

@@ -15,12 +15,13 @@ import urllib.request
 import redis
 
 from demo_cluster import DemoCluster, claim, main, wait_for
+from support.redis_client import plain_redis
 
 SITES = {"s1": ("n1", "n2", "n3"), "s2": ("n4", "n5", "n6")}
 
 
 def connect(demo, name, database, timeout=60):
-    return redis.Redis(host=demo.nodes[name]["address"], port=6379, db=database, socket_timeout=timeout,
+    return plain_redis(host=demo.nodes[name]["address"], port=6379, db=database, socket_timeout=timeout,
                        socket_connect_timeout=timeout, decode_responses=True)
 
 

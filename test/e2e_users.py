@@ -10,6 +10,7 @@ from pathlib import Path
 import redis
 
 from demo_cluster import BINARY, NETWORK, DemoCluster, claim, etcdctl_within, main, run, wait_for
+from support.redis_client import plain_redis
 
 
 def flags(directory):
@@ -34,7 +35,7 @@ class Cluster(DemoCluster):
 
     def client(self, name, password, node="n1", certificate="stranger", **more):
         at = self.certificate(certificate)
-        return redis.Redis(self.nodes[node]["address"], 6379, db=1, username=name, password=password, ssl=True,
+        return plain_redis(self.nodes[node]["address"], 6379, db=1, username=name, password=password, ssl=True,
                            ssl_ca_certs=f"{at}/ca.crt", ssl_certfile=f"{at}/tls.crt", ssl_keyfile=f"{at}/tls.key",
                            decode_responses=True, **more)
 

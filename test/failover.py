@@ -24,6 +24,7 @@ options = parser.parse_args()
 sys.argv[1:] = [options.binary]
 
 from demo_cluster import DemoCluster, claim, main, wait_for  # noqa: E402 (they read the command line)
+from support.redis_client import plain_redis  # noqa: E402
 from e2e_primary import create, leadership  # noqa: E402
 
 
@@ -39,7 +40,7 @@ class Ledger:
             thread.start()
 
     def connect(self, name, timeout=60):
-        return redis.Redis(host=self.demo.nodes[name]["address"], port=6379, db=self.database, socket_timeout=timeout,
+        return plain_redis(host=self.demo.nodes[name]["address"], port=6379, db=self.database, socket_timeout=timeout,
                            socket_connect_timeout=timeout, decode_responses=True)
 
     def write(self, name):

@@ -160,6 +160,8 @@ def debian_package():
                      "share/doc/coterie/licenses/preact", "share/doc/coterie/licenses/uplot",
                      "share/doc/coterie/licenses/librocksdb-dev", "share/doc/coterie/licenses/common/Apache-2.0"):
             claim((root / "usr" / name).exists(), f"{name} is there")
+        loaded = run("ldd", root / "usr/bin/coterie")
+        claim(f"libstdc++.so.6 => {root}/" in loaded.out, "it loads its own libstdc++, since Debian's is too old", loaded)
         check_manual(root / "usr/share/doc/coterie")
         with machine.started():
             etcdctl("put", "greeting", "hello")
@@ -216,7 +218,7 @@ def tarball():
         claim(done.returncode == 0 and done.stdout.startswith("coterie "), "and runs", done)
         with (program.parent.parent / "lib/coterie").open("rb") as binary:
             claim(binary.read(4) == b"\x7fELF", "the program is there")
-        for library in ("libprotobuf", "libcrypto"):
+        for library in ("libprotobuf", "libcrypto", "libstdc++"):
             claim(list(program.parent.parent.glob(f"lib/{library}*")), f"{library} goes with it")
         openssl = "libssl3t64" if Path("/usr/share/doc/libssl3t64").exists() else "libssl3"  # its names in Debian 13 and 12
         for name in ("NOTICE", f"share/doc/coterie/licenses/{openssl}", "share/doc/coterie/licenses/common/LGPL-3"):

@@ -10,6 +10,6 @@ if [ -d build/debian-12 ]; then
     mkdir -p "$2/build" && ln -sfn "$PWD/build/debian-12" "$2/build/debian-12"
 fi
 cd "$2"
-[ -e build/release/build.ninja ] || cmake --preset release -Wno-dev --log-level=WARNING >/dev/null
+[ -e build/release/build.ninja ] || cmake --preset release -Wno-author --log-level=WARNING >/dev/null
 echo "Building coterie of $1 in $2; the first time takes minutes."
 ninja -C build/release -j "$3" --quiet coterie

@@ -1,13 +1,13 @@
 #!/usr/bin/env bash
 # Installs what Coterie needs on Debian 12 or 13. Only what is missing is installed; when nothing is, no network is used.
 # usage: tools/install-packages.sh build|test
-#   build  the compiler and the libraries of the binary
-#   test   the same, and the servers, clients, language toolchains and linters that the tests use
+#   build  clang and the libraries of the binary
+#   test   the same, and the servers, clients and linters that the tests use
 # On another system it says what is needed. With COTERIE_OWN_PACKAGES=1 it does nothing.
 set -euo pipefail
 
 build=(
-    clang-19 mold ccache cmake ninja-build git make dpkg-dev python3 ca-certificates curl
+    clang-22 mold ccache ninja-build git make dpkg-dev ca-certificates curl
     libssl-dev libsodium-dev libprotobuf-dev protobuf-compiler libnghttp2-dev
     libabsl-dev libcli11-dev libtomlplusplus-dev libfmt-dev libsimdjson-dev libxxhash-dev libisal-dev libjemalloc-dev
     liblua5.1-0-dev libprotobuf-c-dev libcctz-dev libgmp-dev libyaml-dev
@@ -18,22 +18,20 @@ build=(
 pinned=(libpg-query-dev librocksdb-dev libicu-dev libre2-dev)
 # grpc++ is only the independent client of our own gRPC server's tests.
 test=(
-    libclang-rt-19-dev llvm-19 libgtest-dev libgmock-dev libbenchmark-dev libgrpc++-dev libgrpc-dev protobuf-compiler-grpc
-    etcd-client etcd-server redis-tools redis-server nghttp2-client python3-redis python3-grpcio python3-protobuf patroni
+    libclang-rt-22-dev llvm-22 libgtest-dev libgmock-dev libbenchmark-dev libgrpc++-dev libgrpc-dev protobuf-compiler-grpc
+    etcd-client etcd-server redis-tools redis-server nghttp2-client
     ruby-activerecord ruby-railties ruby-pg prometheus-postgres-exporter
-    postgresql-15 python3-psycopg2 kcat librdkafka-dev prometheus python3-yaml rclone restic s3cmd haproxy bind9-dnsutils dnsperf wrk
-    chromium chromium-driver python3-selenium fonts-liberation
-    clang-format-19 clang-tidy-19 libclang-19-dev llvm-19-dev python3-pip python3-venv
+    postgresql-15 kcat librdkafka-dev prometheus rclone restic s3cmd haproxy bind9-dnsutils dnsperf wrk
+    chromium chromium-driver fonts-liberation
+    clang-format-22 clang-tidy-22
     umoci openssl procps iproute2 xz-utils zsh fish groff-base systemd systemd-container
 )
-# These may come from elsewhere than Debian, so the command counts and not the package.
-declare -A commands=([mvn]=maven [javac]=default-jdk-headless)
-# Debian 12 has Go 1.19, and the Go clients need 1.26. Its backports have a Go that can fetch a newer toolchain as a module, as Debian 13's can.
-go_needed=1.26 go_packaged=1.23 go_toolchain=go1.27.3
-linters=(ruff==0.17.8 mypy==2.5.0)
-typescript=typescript@5.9.3
+# Earlier releases are built and tested with what they were written for. Superset needs this Python too, and Cassandra 5.0 this Java.
+older=(clang-19 python3-pip python3-redis python3-grpcio python3-protobuf python3-psycopg2 patroni openjdk-17-jre-headless)
+typescript=typescript@7.1.2
 tools=$(dirname "$(realpath "$0")")
-home=$(dirname "$tools")/build/tools unpacked=$(dirname "$tools")/build/debian-12
+source=$(dirname "$tools")
+home=$source/build/tools unpacked=$source/build/debian-12 python=python$(<"$source/.python-version")
 
 fail() {
     echo "install-packages: $*" >&2
@@ -42,9 +40,27 @@ fail() {
 
 installed() { [[ $(dpkg-query -W -f='${db:Status-Status}' "$1" 2>/dev/null) == installed ]]; }
 
-has_new_go() {
-    local version
-    version=$(go env GOVERSION 2>/dev/null) && printf '%s\n' "go$go_needed" "$version" | sort -CV
+# require NAME VERSION COMMAND...: the first version number that the command prints is at least VERSION.
+require() {
+    local output
+    if ! output=$("${@:3}" 2>&1) || [[ ! $output =~ [0-9]+(\.[0-9]+)+ ]]; then
+        fail "$1 $2 or later is needed, but '${*:3}' failed; see docs/building.md"
+    fi
+    printf '%s\n' "$2" "${BASH_REMATCH[0]}" | sort -CV ||
+        fail "$1 $2 or later is needed, but '$3' is version ${BASH_REMATCH[0]}; see docs/building.md"
+}
+
+# Debian has only older versions of these, so they are checked and not installed.
+require_toolchains() {
+    require GCC 16 g++ -dumpfullversion
+    require CMake 4.4 cmake --version
+    require Node.js 26 node --version
+    require Python "${python#python}" python3 --version
+    [[ $goal == test ]] || return 0
+    command -v "$python" >/dev/null || fail "the tests need $python, since some client libraries have no build for later versions"
+    require Go 1.27 go env GOVERSION
+    require Java 25 javac --version
+    require Maven 3.10 mvn --batch-mode --version
 }
 
 # The tools that do not come from Debian go below build/tools, whose bin/ the Makefile puts first in PATH.
@@ -56,18 +72,15 @@ install_tools() {
         ln -sfr "$unpacked"/usr/bin/{redis-*,etcd*} "$home/bin"
         ln -sf /usr/lib/postgresql/15/bin/{psql,pg_dump,pg_dumpall,pg_restore,pgbench} "$home/bin"
     fi
-    if ! has_new_go; then
-        printf '#!/bin/sh\nGOTOOLCHAIN=%s exec /usr/lib/go-%s/bin/go "$@"\n' "$go_toolchain" "$go_packaged" >"$home/bin/go"
-        chmod 755 "$home/bin/go"
-        "$home/bin/go" version >&2 || fail "could not fetch $go_toolchain; see above"
-    fi
-    [[ $(cat "$home/versions" 2>/dev/null) != "${linters[*]} $typescript" ]] || return 0
-    echo "install-packages: installing ${linters[*]} $typescript" >&2
-    /usr/bin/python3 -m venv --without-pip "$home/python"
-    /usr/bin/python3 -m pip --python "$home/python/bin/python" install --quiet "${linters[@]}" || fail "pip failed; see above"
+    local versions
+    versions=$(echo "$python $typescript" && cat "$source/test/requirements.txt")
+    [[ $(cat "$home/versions" 2>/dev/null) != "$versions" ]] || return 0
+    echo "install-packages: installing test/requirements.txt and $typescript" >&2
+    "$python" -m venv --clear "$home/python"
+    "$home/python/bin/python" -m pip install --quiet --requirement "$source/test/requirements.txt" || fail "pip failed; see above"
     npm install --prefix "$home/node" --loglevel=error --no-audit --no-fund "$typescript" >/dev/null || fail "npm failed; see above"
     ln -sf ../python/bin/ruff ../python/bin/mypy ../node/node_modules/.bin/tsc "$home/bin"
-    echo "${linters[*]} $typescript" >"$home/versions"
+    echo "$versions" >"$home/versions"
 }
 
 # What follows the installation of the system's packages.
@@ -80,10 +93,12 @@ finish() {
 explain_other_system() {
     echo "install-packages: the automatic set-up needs Debian 12 or 13. Run 'make tarball' in a container of Debian 12, which gives a program" \
         "for any Linux with glibc 2.36 or later. Or install the following, and run make with COTERIE_OWN_PACKAGES=1 (docs/building.md)."
-    printf '\n%s\n' "In these versions: clang 19, libpg_query 15-4.0.0, RocksDB 7.8 as a static library, ICU 72 and RE2 2022-06-01." \
-        "By Debian's names: ${build[*]} nodejs npm"
+    printf '\n%s\n' "GCC 16, CMake 4.4, Node.js 26 and $python." \
+        "In these versions: clang 22, libpg_query 15-4.0.0, RocksDB 7.8 as a static library, ICU 72 and RE2 2022-06-01." \
+        "By Debian's names: ${build[*]}"
     if [[ $goal == test ]]; then
-        printf '\n%s\n' "For the tests, with Redis 7.0 and etcd 3.4: ${test[*]} ${commands[*]}, Go $go_needed, ${linters[*]} $typescript"
+        printf '\n%s\n' "For the tests, with Redis 7.0 and etcd 3.4: ${test[*]} ${older[*]}, Go 1.27, Java 25, Maven 3.10," \
+            "$typescript, and test/requirements.txt in a virtual environment at build/tools/python."
     fi
 }
 
@@ -98,22 +113,14 @@ case $debian in
 13)
     # Names such as US/Eastern have moved out of tzdata.
     wanted+=(tzdata-legacy)
-    go_packaged=1.24
     ;;
 *)
     explain_other_system | fold -s -w 100 >&2
     exit 1
     ;;
 esac
-# The web console is bundled with packages from npm.
-command -v npm >/dev/null || wanted+=(nodejs npm)
-if [[ $goal == test ]]; then
-    wanted+=("${test[@]}")
-    for command in "${!commands[@]}"; do
-        command -v "$command" >/dev/null || wanted+=("${commands[$command]}")
-    done
-    has_new_go || wanted+=("golang-$go_packaged-go")
-fi
+require_toolchains
+if [[ $goal == test ]]; then wanted+=("${test[@]}" "${older[@]}"); fi
 
 missing=()
 for package in "${wanted[@]}"; do
@@ -157,15 +164,10 @@ as_root apt-get -q update >&2 || fail "apt-get update failed; see above"
 # Whether the package is to be installed, and none of this machine's sources has it.
 unavailable() { [[ " ${missing[*]} " == *" $1 "* && $(apt-cache show "$1" 2>/dev/null) != *Filename:* ]]; }
 
-more_sources=
-if [[ $debian == 12 ]] && unavailable "golang-$go_packaged-go"; then
-    more_sources="deb $(apt-get indextargets --format '$(REPO_URI)' 'Codename: bookworm' | sed -n 1p) bookworm-backports main"
-elif [[ $debian == 13 ]] && unavailable postgresql-15; then
-    # Versions of PostgreSQL install side by side. apt takes from Debian 12 only the packages that Debian 13 lacks.
+if [[ $debian == 13 ]] && { unavailable postgresql-15 || unavailable openjdk-17-jre-headless; }; then
+    # Versions of PostgreSQL and Java install side by side. apt takes from Debian 12 only the packages that Debian 13 lacks.
     more_sources=$("$tools/debian-12-sources.sh")
     options+=(-o 'APT::Default-Release=/^trixie(-security|-updates)?$/')
-fi
-if [[ -n $more_sources ]]; then
     # For this installation only.
     sources=$(mktemp --suffix=.list)
     { cat /etc/apt/sources.list 2>/dev/null || true; printf '\n%s\n' "$more_sources"; } >"$sources"

@@ -29,13 +29,11 @@ RECORD = "tools/linted-commit.txt"
 # clang-tidy takes several seconds for each source, and a common header reaches about 900.
 DEPENDENTS_MAX = 150
 # A change to one of these can alter the findings in any file, like a header that all sources include.
-COMMON_INPUTS = {".clang-tidy", "tools/install-packages.sh", "tools/lint_scope.cc"}
+COMMON_INPUTS = {".clang-tidy", "tools/install-packages.sh"}
 # The inputs of the headers that the build generates.
 GENERATOR_INPUTS = re.compile(r"proto/.*\.proto|src/door/kafka/protocol/(.*\.py|apis\.inc|messages\.txt)")
 # One empty file for each input that clang-tidy has passed. Like the compiler cache, all checkouts of a machine share it.
 PASSED = Path(os.environ.get("XDG_CACHE_HOME", Path.home() / ".cache")) / "coterie/clang-tidy"
-PLUGIN_SOURCE = ROOT / "tools/lint_scope.cc"
-PLUGIN_FLAGS = ["-std=c++17", "-DNDEBUG", "-isystem/usr/lib/llvm-19/include"]
 
 Check = Callable[[], str]  # returns its findings, or an empty string
 
@@ -154,12 +152,12 @@ def nearest(path: Path, name: str) -> Path | None:
 @functools.cache
 def compiler_flags(build: Path) -> dict[Path, list[str]]:
     """The flags of each source, also of those that are compiled as part of a batch."""
-    flags = {PLUGIN_SOURCE: PLUGIN_FLAGS}
+    flags = {}
     for entry in json.loads((build / "compile_commands.json").read_text()):
         if "_sanitized.dir/" in entry["command"]:
             continue  # these copies take our headers for system headers, in which clang-tidy reports nothing
         source = Path(entry["file"])
-        kept = [word for word in shlex.split(entry["command"]) if word.startswith(("-D", "-I", "-std=", "-W", "-pthread"))]
+        kept = [word for word in shlex.split(entry["command"]) if word.startswith(("-D", "-I", "-std=", "-W", "-pthread", "--gcc-"))]
         kept += [f"-isystem{folder}" for folder in re.findall(r"-isystem ?(\S+)", entry["command"])]
         members = re.findall(r'#include "(.*\.cc)"', source.read_text()) if build / "batches" in source.parents else []
         for path in [ROOT / "src" / name for name in members] or [source]:
@@ -177,19 +175,7 @@ def content_digest(path: Path, build: Path) -> bytes:
 @functools.cache
 def package_versions() -> bytes:
     """These stand for the system's headers. Asking the compiler for each source's headers would take minutes."""
-    return subprocess.run(["dpkg-query", "--show", "clang-tidy-19", "*-dev"], capture_output=True, check=True).stdout
-
-
-@functools.cache
-def plugin() -> Path:
-    """Builds the plugin for clang-tidy, unless the cache has it."""
-    library = PASSED / f"{hashlib.sha256(package_versions() + PLUGIN_SOURCE.read_bytes()).hexdigest()}.so"
-    if not library.exists():
-        PASSED.mkdir(parents=True, exist_ok=True)
-        with tempfile.TemporaryDirectory(dir=PASSED) as folder:  # another run may build it at the same time
-            subprocess.run(["clang++-19", *PLUGIN_FLAGS, "-shared", "-fPIC", PLUGIN_SOURCE, "-o", f"{folder}/plugin.so"], check=True)
-            os.replace(f"{folder}/plugin.so", library)
-    return library
+    return subprocess.run(["dpkg-query", "--show", "clang-tidy-22", "*-dev"], capture_output=True, check=True).stdout
 
 
 class CppFile:
@@ -205,7 +191,7 @@ class CppFile:
         self.checked = [path, *(header for header in headers if header in inputs)]
         digest = hashlib.sha256(repr([self.flags, self.checked]).replace(str(ROOT), "").encode())
         digest.update(package_versions())
-        for file in [ROOT / ".clang-tidy", PLUGIN_SOURCE, *sorted(inputs)]:
+        for file in [ROOT / ".clang-tidy", *sorted(inputs)]:
             digest.update(content_digest(file, build))
         self.passed = PASSED / digest.hexdigest()
 
@@ -226,8 +212,8 @@ def clang_tidy(files: Sequence[CppFile]) -> str:
     checked = "|".join(sorted({re.escape(str(path)) for file in files for path in file.checked}))
     with tempfile.NamedTemporaryFile("w", suffix=".cc") as unit:
         print(*(f'#include "{file.path}"  // NOLINT(bugprone-suspicious-include)' for file in files), sep="\n", file=unit, flush=True)
-        found = findings("clang-tidy-19", "--quiet", f"--config-file={ROOT}/.clang-tidy", f"--header-filter={checked}",
-                         f"--load={plugin()}", unit.name if len(files) > 1 else files[0].path, "--", *flags)
+        found = findings("clang-tidy-22", "--quiet", f"--config-file={ROOT}/.clang-tidy", f"--header-filter={checked}",
+                         unit.name if len(files) > 1 else files[0].path, "--", *flags)
     if found and len(files) > 1:
         suspects = [file for file in files if any(f"{path}:" in found for path in file.checked)] or files
         others = [file for file in files if file not in suspects]
@@ -244,7 +230,7 @@ def clang_tidy(files: Sequence[CppFile]) -> str:
 
 def format_checks(files: Sequence[Path]) -> Iterator[Check]:
     if sources := [path for path in files if path.suffix in (".cc", ".h")]:
-        yield functools.partial(findings, "clang-format-19", f"--style=file:{ROOT}/.clang-format", "--dry-run", "-Werror", *sources)
+        yield functools.partial(findings, "clang-format-22", f"--style=file:{ROOT}/.clang-format", "--dry-run", "-Werror", *sources)
 
 
 def cpp_checks(files: Sequence[Path], changed: Sequence[Path], build: Path) -> Iterator[Check]:
@@ -253,8 +239,7 @@ def cpp_checks(files: Sequence[Path], changed: Sequence[Path], build: Path) -> I
     lone_headers = [header for header in headers if header not in included]
     due = {path: file for path in sources + lone_headers
            if path in changed and not (file := CppFile(path, headers, build)).passed.exists()}
-    groups = [[PLUGIN_SOURCE]] if PLUGIN_SOURCE in due else []
-    sources = [path for path in sources if path != PLUGIN_SOURCE]
+    groups = []
     for of_tests in (False, True):  # the build never combines the two kinds, and their headers can conflict
         kind = [batches.Source(path) for path in sources if path in due and path.stem.endswith("_test") == of_tests]
         groups += [[source.path for source in batch] for batch in batches.batches_of(kind)]

@@ -9,18 +9,16 @@ from collections import Counter
 from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
 from functools import partial
-from typing import TypeVar
 
 from cluster import CommandFailed, Demo, demo_cluster
 from shop import REQUEST_ERRORS, Items, Shop
 from worker import work
 
-T = TypeVar("T")
 GIVE_UP_SECONDS = 180
 RETRIED = (*REQUEST_ERRORS, CommandFailed)
 
 
-def retry(request: Callable[[], T], until: Callable[[T], bool] = lambda _: True) -> T:
+def retry[T](request: Callable[[], T], until: Callable[[T], bool] = lambda _: True) -> T:
     """Repeats an idempotent request, as an application must while a new leader is elected."""
     deadline = time.monotonic() + GIVE_UP_SECONDS
     while True:

@@ -13,7 +13,7 @@ import botocore.config  # type: ignore[import-not-found]
 import botocore.exceptions  # type: ignore[import-not-found]
 import confluent_kafka as kafka  # type: ignore[import-not-found]
 import psycopg  # type: ignore[import-not-found]
-import redis  # type: ignore[import-not-found]
+import redis
 
 DATABASE = "shop"
 CART_DATABASE = 42

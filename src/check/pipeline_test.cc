@@ -59,7 +59,7 @@ Trace ValidPipeline() {
       {.actions = {Consuming({}, {})}, .writes = true},
       {.actions = {{.f = "look-up", .values = {12, 13}, .positions = {11, 12, 13, 14, 15}}}},
       {.actions = {Reading({10, 12, 13})}}};
-  for (std::int64_t index = 0; Call & call : trace) {
+  for (std::int64_t index = 0; Call& call : trace) {
     call.final = index >= kDrain;
     call.process = static_cast<std::uint64_t>(index);
     call.invoke_ns = 10 * index++;

@@ -35,6 +35,8 @@ target_link_libraries(coterie PRIVATE coterie_cli)
 if(NOT COTERIE_SANITIZE)
   target_link_libraries(coterie PRIVATE ${JEMALLOC})
 endif()
+# The Debian package has its libstdc++ there, because Debian's own is older.
+target_link_options(coterie PRIVATE LINKER:-rpath,$ORIGIN/../lib/coterie)
 coterie_batch(coterie speed)
 set_target_properties(coterie PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR})
 

@@ -27,8 +27,8 @@ def new_database(demo, name, scheme="postgresql"):
 
 def python(folder, *words, **environment):
     fetched(["python"], PACKAGES / folder)
-    # -S keeps the packages of the system out.
-    done = run(sys.executable, "-S", *words, timeout=900,
+    # -S keeps the packages of the system out. Superset supports no Python after 3.12.
+    done = run("/usr/bin/python3" if folder == "superset" else sys.executable, "-S", *words, timeout=900,
                environment={**NO_TELEMETRY, **environment, "PYTHONPATH": str(PACKAGES / folder / "python/lib")})
     claim(done.code == 0, f"{words[0]} succeeds", done.out[-2000:], done.err[-6000:])
     return done.out

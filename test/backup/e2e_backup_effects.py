@@ -17,12 +17,12 @@ from datetime import UTC, datetime
 from pathlib import Path
 
 import psycopg2
-import redis
 
 from demo_cluster import claim, does, main, wait_for
 from protocols.kafka.kafka_wire import Broker, batch, batches
 from support.data_models import ERRORS, QUEUES, kafka_result, request, retried
 from support.procedures import Cluster, archiving, wait_until_archived
+from support.redis_client import plain_redis
 
 NODES = int(os.environ.get("NODES", "1"))
 CONTROL_BATCH = 0x20
@@ -101,7 +101,7 @@ def events(cluster):
 
 
 def cache(cluster):
-    return redis.Redis(cluster.host(), db=CACHE_DATABASE, socket_timeout=120)
+    return plain_redis(cluster.host(), db=CACHE_DATABASE, socket_timeout=120)
 
 
 def invalidated(cluster):

@@ -14,9 +14,9 @@ from pathlib import Path
 
 import grpc
 import psycopg2
-import redis
 
 from demo_cluster import NETWORK, DemoCluster, claim, main, run, wait_for
+from support.redis_client import plain_redis
 
 HOST = f"{NETWORK}.1"  # of both clusters, one after the other
 SUBSCRIPTIONS = "/event_store.client.persistent_subscriptions.PersistentSubscriptions"
@@ -35,7 +35,7 @@ def request(path, body=None):
 
 
 def redis_client(keyspace):
-    client = redis.Redis(host=HOST, socket_timeout=120, decode_responses=True, single_connection_client=True)
+    client = plain_redis(host=HOST, socket_timeout=120, decode_responses=True, single_connection_client=True)
     client.execute_command("COTERIE", "USE", keyspace)
     return client
 

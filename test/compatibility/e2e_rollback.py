@@ -22,13 +22,12 @@ from collections.abc import Callable
 from dataclasses import dataclass, field
 from pathlib import Path
 
-import redis
-
 from claims import AT_END, claim, main, skip, wait_for
 from compatibility.e2e_golden import HERE, NEWEST, VERSIONS, Archive, active_version, compare, must, unpacked, wait_for_newest_version
 from golden import checks, checks_v10, cql
 from golden.loopback import isolate
 from support.data_models import retried
+from support.redis_client import plain_redis
 
 NEW = sys.argv[1]
 OLD = sys.argv[sys.argv.index("--old") + 1]
@@ -260,7 +259,7 @@ class RedisObjects:
         must(checks.coterie("keyspace", "create", "reference", "--replication", "raft", "--redis-database", str(self.REFERENCE)))
 
     def run(self, node, database, commands):
-        with redis.Redis(f"127.0.0.{node}", db=database, username="root", password="root-password", socket_timeout=120) as client:
+        with plain_redis(f"127.0.0.{node}", db=database, username="root", password="root-password", socket_timeout=120) as client:
             retried("the keyspace serves", client.dbsize)
             pipeline = client.pipeline(transaction=False)
             for verb, key, *arguments in commands:

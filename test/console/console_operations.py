@@ -15,6 +15,7 @@ from selenium.webdriver.support.expected_conditions import alert_is_present
 from console.console_support import ADMIN, HTML, PASSWORD, post
 from demo_cluster import NETWORK, claim, does, wait_for
 from protocols.mesh.mesh_support import at, send
+from support.redis_client import plain_redis
 
 # A file name cannot have a slash, and the object is a page that would mark the console's storage if it ran there.
 PAGE_NAME = HTML + ".html"
@@ -90,7 +91,7 @@ def nodes_keep_their_history(page):
         return found["requests"].get("redis", 0), found["errors"].get("redis", 0)
 
     page.browser.get("about:blank")
-    client = redis.Redis(f"{NETWORK}.3", db=1)
+    client = plain_redis(f"{NETWORK}.3", db=1)
     for _ in range(50):
         client.set("word", "text")
     with contextlib.suppress(redis.ResponseError):

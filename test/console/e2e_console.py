@@ -8,18 +8,18 @@ import re
 import urllib.request
 from urllib.parse import quote
 
-import redis
 from selenium.webdriver import ActionChains, Keys
 
 from console import console_operations, console_services
 from console.console_support import ADMIN, HTML, Console, post
 from demo_cluster import NETWORK, claim, does, main, run, wait_for
 from protocols.mesh.mesh_support import Backend, at, proxy, register, require_clients, send
+from support.redis_client import plain_redis
 
 
 def the_overview_has_live_charts(page):
     page.open("")
-    client = redis.Redis(f"{NETWORK}.2", db=1)
+    client = plain_redis(f"{NETWORK}.2", db=1)
     charted = "[...document.querySelector('.u-legend').querySelectorAll('tr')].some(row => /redis[1-9]/.test(row.textContent))"
     wait_for("another node's requests are charted", lambda: client.incr("hits") and page.evaluate(charted), evidence=page.text)
     page.check("overview", "Healthy", "survives the loss of 1 more node", "n3 ready datacenter1 s3", "datacenter1 3 of 3 s1, s2, s3")
@@ -31,14 +31,14 @@ def the_overview_has_live_charts(page):
 
 def keys_of_every_type(page):
     for database, keyspace in enumerate(("cart", "main", "lock")):
-        redis.Redis(f"{NETWORK}.1", db=database).set(HTML + "?#%", f"{keyspace} {HTML}")
+        plain_redis(f"{NETWORK}.1", db=database).set(HTML + "?#%", f"{keyspace} {HTML}")
         page.open(f"keys?keyspace={keyspace}")
         page.shows(f"Keys of {keyspace}")
         page.click(HTML + "?#%")
         page.check("keys", f"string {keyspace} {HTML}")
     for database, keyspace in enumerate(("cart", "main")):
         for command in ("HSET h f one", "SADD s one", "ZADD z 1 one", "XADD x * f one", *["RPUSH l one"] * database):
-            redis.Redis(f"{NETWORK}.1", db=database).execute_command(*command.split())
+            plain_redis(f"{NETWORK}.1", db=database).execute_command(*command.split())
             shown = send(ADMIN, f"/keyspaces/{keyspace}/value?key={command.split()[1]}")
             claim('"one"' in shown.body.get("value", ""), command, shown)
 

@@ -115,12 +115,12 @@ CQL_ROWS = {
 
 def redis_reply(database: int, command: str, *arguments: bytes) -> object:
     """The reply, with one character for each byte, or the first word of the error."""
-    connection = redis.Connection(HOST, db=database, socket_timeout=180, encoding="latin-1", decode_responses=True)
+    connection = redis.Connection(HOST, db=database, socket_timeout=180, encoding="latin-1", decode_responses=True, protocol=2)
     try:
         connection.send_command(*command.split(), *arguments)
         return connection.read_response()
     except redis.ResponseError as error:
-        return f"failed: {str(error).split()[0]}"
+        return f"failed: {error.status_code}"
     finally:
         connection.disconnect()
 

@@ -29,7 +29,7 @@ class Clocks:
         self.folder = Path(folder)
         self.folder.mkdir()
         source, self.library = Path(__file__).with_name("clock_shim.c"), self.folder / "clock_shim.so"
-        compiler = next((c for c in ("clang-19", "cc", "gcc") if subprocess.run(
+        compiler = next((c for c in ("clang-22", "cc", "gcc") if subprocess.run(
             ["which", c], capture_output=True).returncode == 0), None)
         built = compiler and subprocess.run([compiler, "-O1", "-shared", "-fPIC", "-o", self.library, source],
                                             capture_output=True, text=True)

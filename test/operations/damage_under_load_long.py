@@ -4,12 +4,11 @@
 import random
 import secrets
 
-import redis
-
 from demo_cluster import claim, does, main, wait_for
 from operations.e2e_damage import comparisons, damage_until_rebuilt, fill, flip_in, rebuilds_of
 from support.data_models import Redis, Sql, retried
 from support.procedures import Cluster
+from support.redis_client import plain_redis
 
 REDIS_MODEL_DATABASE = 16
 ROWS = 12_000
@@ -28,7 +27,7 @@ def change_much(cluster, number):
     does(cluster, "shard", "split", "ranges", f"key/1{number}")
     for statement in BULK_STATEMENTS:
         retried(statement, lambda statement=statement: Sql().execute(cluster.host(), statement))
-        with redis.Redis(cluster.host(), db=REDIS_MODEL_DATABASE, socket_timeout=120) as client:
+        with plain_redis(cluster.host(), db=REDIS_MODEL_DATABASE, socket_timeout=120) as client:
             retried("a large set is deleted", lambda client=client: client.delete("set"))
             retried("and stored", lambda client=client: client.zadd("set", {secrets.token_hex(8): i for i in range(3000)}))
         wait_for("a record is produced", lambda: cluster.coterie("stream", "produce", "compacted", "--key", "key", "value").code == 0)

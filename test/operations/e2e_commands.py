@@ -8,9 +8,8 @@ import socket
 import threading
 import urllib.parse
 
-import redis
-
 from demo_cluster import NETWORK, DemoCluster, claim, main, wait_for
+from support.redis_client import plain_redis
 
 CUT = (200, '<?xml version="1.0"?>\n  ')
 
@@ -74,7 +73,7 @@ def succeeds(demo, *words, **more):
 
 
 def transient_s3_failures_are_retried(demo):
-    client = redis.Redis(demo.nodes["n1"]["address"], db=1, socket_timeout=60)
+    client = plain_redis(demo.nodes["n1"]["address"], db=1, socket_timeout=60)
     for number in range(17):  # more than one part
         wait_for("a value is stored", lambda number=number: client.set(f"noise:{number}", os.urandom(1 << 20)))
     with http.server.ThreadingHTTPServer((f"{NETWORK}.200", 0), Store) as store:

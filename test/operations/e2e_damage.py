@@ -9,12 +9,11 @@ import tempfile
 import time
 from pathlib import Path
 
-import redis
-
 from demo_cluster import claim, does, main, wait_for
 from judge.damage import flip, frames
 from support.data_models import retried
 from support.procedures import Cluster, Table
+from support.redis_client import plain_redis
 
 PAXOS_DATABASE = 12
 MIB = 1 << 20
@@ -53,7 +52,7 @@ def fill(cluster):
     table.create_rows(cluster)
     for row in table.rows * 10:
         row.write(row.client.host(cluster))
-    with redis.Redis(cluster.host(), db=PAXOS_DATABASE, socket_timeout=120) as client:
+    with plain_redis(cluster.host(), db=PAXOS_DATABASE, socket_timeout=120) as client:
         for number in range(80):
             retried("a large value is stored", lambda number=number: client.set(f"large/{number % 40}", "v" * 500_000))
     return table
@@ -167,7 +166,7 @@ def cpu_seconds(cluster):
 def scrubbing_keeps_to_its_rate():
     """The passes follow each other without a pause. The rate does not rise under load, so the printed share is the most that they take."""
     with Cluster(3, SCRUB_INTERVAL="1s") as cluster:
-        with redis.Redis(cluster.host(), socket_timeout=120) as client:
+        with plain_redis(cluster.host(), socket_timeout=120) as client:
             for batch in range(40):
                 retried("keys are stored", lambda batch=batch: client.mset({f"{batch}/{i}": os.urandom(200) for i in range(1000)}))
         began, cpu, read = time.monotonic(), cpu_seconds(cluster), metric(cluster, "n1", "scrub_bytes_total")

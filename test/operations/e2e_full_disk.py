@@ -10,13 +10,13 @@ import time
 from pathlib import Path
 
 import psycopg2
-import redis
 
 from demo_cluster import BINARY, DemoCluster, claim, does, fill_disks, main, skip, small_disks, wait_for
 from protocols.kafka.kafka_wire import Broker, batch
 from software import fetched
 from support import data_models
 from support.data_models import CONSUL, QUEUES, S3, WEBHDFS
+from support.redis_client import plain_redis
 
 PACKAGES = BINARY.parent / "cql_clients"
 fetched(["python"], PACKAGES)
@@ -192,7 +192,7 @@ def events(demo):
 def redis_on(database, replication, *options):
     def case(demo):
         does(demo, "keyspace", "create", f"redis{database}", "--replication", replication, "--redis-database", database, *options)
-        client = redis.Redis(host(demo), db=database, socket_timeout=120)
+        client = plain_redis(host(demo), db=database, socket_timeout=120)
         wait_for("the database is served", lambda: error_of(client.set, "a", "x") == "no error: True")
         client.set("z", "x")
         if replication == "paxos":  # it has only strings
@@ -253,7 +253,7 @@ def every_protocol_frees_a_full_disk():
             for _, steps in begun:
                 next(steps)
             fill_disks(demo, disks.values(), LEFT_MIB)
-            client = redis.Redis(host(demo), db=10, socket_timeout=120)
+            client = plain_redis(host(demo), db=10, socket_timeout=120)
             wait_for("the other reactors know", lambda: "COT-2002" in error_of(client.set, "z", "x"))
             failures = []
             for name, steps in begun:

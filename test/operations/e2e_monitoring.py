@@ -11,10 +11,10 @@ from collections import Counter
 from concurrent.futures import ThreadPoolExecutor
 
 import psycopg2
-import redis
 
 from demo_cluster import HERE, DemoCluster, claim, main, run, wait_for
 from protocols.kafka.kafka_wire import Broker
+from support.redis_client import plain_redis
 
 
 def http(demo, node, port, path, method="GET", body=None):
@@ -96,7 +96,7 @@ def long_polls_are_not_latency(demo):
         lambda: urllib.request.urlopen(sqs, timeout=120).read(),
         lambda: http(demo, "n1", 7070, f"/keyspaces/postgres/saga-tasks/none?wait_ms={seconds}000", "POST"),
         lambda: broker.ask("Fetch", 12, topics=fetch, max_wait_ms=seconds * 1000, min_bytes=1),
-        lambda: redis.Redis(host, db=1).blpop("nothing", seconds),
+        lambda: plain_redis(host, db=1).blpop("nothing", seconds),
         lambda: waiter.cursor().execute("SELECT pg_advisory_lock(1)"),
         sleep_and_unlock,
         wait_for_a_lock,
@@ -150,7 +150,7 @@ def bundle_holds_no_secret(demo):
     connection = wait_for("SQL is served", lambda: connect(host))
     connection.autocommit = True
     connection.cursor().execute(f"SELECT '{secret}', count(*) FROM generate_series(1, 500000)")
-    redis.Redis(host, db=1).eval("redis.log(redis.LOG_WARNING, ARGV[1]); return redis.call('SET', KEYS[1], ARGV[1])", 1, secret, secret)
+    plain_redis(host, db=1).eval("redis.log(redis.LOG_WARNING, ARGV[1]); return redis.call('SET', KEYS[1], ARGV[1])", 1, secret, secret)
     claim(secret in (demo.directory / "n1.log").read_text(), "the node's own log quotes the requests")
     succeeds(demo.coterie("auth", "enable"))
     succeeds(demo.coterie("fault", "kill", "n3"))

@@ -15,11 +15,11 @@ from dataclasses import dataclass
 from pathlib import Path
 
 import psycopg2
-import redis
 
 from demo_cluster import BINARY, NETWORK, DemoCluster, claim, does, main, run, wait_for
 from protocols.queues.sqs_client import boto3, sqs
 from software import fetched
+from support.redis_client import plain_redis
 
 for folder in ("trace_clients", "cql_clients"):
     fetched(["python"], BINARY.parent / folder)
@@ -227,7 +227,7 @@ def sampling_follows_the_settings_and_the_client(demo):
     claim(demo.coterie("set", "trace_sample_ratio", "1.5").code != 0, "a ratio above 1 is refused")
     does(demo, "set", "trace_sample_ratio", "1")
     does(demo, "keyspace", "create", "traced", "--replication", "raft", "--model", "redis", "--redis-database", "9")
-    clients = [redis.Redis(address(demo, node), db=9, socket_timeout=60) for node in demo.nodes]
+    clients = [plain_redis(address(demo, node), db=9, socket_timeout=60) for node in demo.nodes]
 
     def redis_is_traced():
         for client in clients:

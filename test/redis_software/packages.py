@@ -9,6 +9,7 @@ CI=true. A test program of ours that does not compile is always a failure. Nothi
 import fcntl
 import hashlib
 import os
+import re
 import shutil
 import subprocess
 import sys
@@ -64,7 +65,9 @@ def build_error(language, home):
     that they share, such as Go's standard library, before either is in the cache."""
     with open(home.parents[1] / f"{language}-build.lock", "w") as lock:
         fcntl.flock(lock, fcntl.LOCK_EX)
-        return error_of(BUILDS[language], home)
+        # A program that must run on an older Java says so in its pom.xml.
+        releases = re.findall(r"<maven.compiler.release>(\d+)<", (home / "pom.xml").read_text()) if language == "java" else []
+        return error_of([*BUILDS[language], *(f"--release={release}" for release in releases)], home)
 
 
 def fetch(language, directory):

@@ -3,11 +3,10 @@
 
 import json
 
-import redis
-
 from demo_cluster import DemoCluster, claim, does, main, wait_for
 from resources.workloads import Node
 from support.data_models import request
+from support.redis_client import plain_redis
 
 KEYS = 5000
 demo = DemoCluster(3, options=["--production-defaults"])
@@ -18,7 +17,7 @@ def jobs(*words):
 
 
 def expiry_is_reported(_):
-    client = redis.Redis(demo.nodes["n1"]["address"], socket_timeout=120)
+    client = plain_redis(demo.nodes["n1"]["address"], socket_timeout=120)
     wait_for("Redis is served", lambda: client.set("first", 1, px=1))
     with client.pipeline(transaction=False) as pipeline:
         for i in range(KEYS):

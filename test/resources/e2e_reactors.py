@@ -18,6 +18,7 @@ from demo_cluster import claim, does, main, run, wait_for
 from e2e_sql import SqlCluster
 from protocols.postgres.e2e_sql_integrity import ask
 from protocols.postgres.e2e_sql_sessions import expect, session
+from support.redis_client import plain_redis
 
 REACTORS = 3
 PARTITIONS = 6
@@ -148,7 +149,7 @@ def key_value_clients(demo, prefix, options=("--replication", "raft")):
         does(demo, "keyspace", "create", name, *options, "--replicas", 1)
     listed = demo.coterie("keyspace", "list", "--output", "json").json()
     return {
-        one["name"]: redis.Redis(demo.nodes["n1"]["address"], db=one["redis_database"], decode_responses=True, socket_timeout=60)
+        one["name"]: plain_redis(demo.nodes["n1"]["address"], db=one["redis_database"], decode_responses=True, socket_timeout=60)
         for one in listed
         if one["name"] in names
     }
@@ -159,7 +160,7 @@ def key_value_keyspaces_take_their_connections_along(demo):
     for name, one in clients.items():
         one.client_setname(name)
         claim([one.incr("count") for _ in range(20)] == list(range(1, 21)), "each increment is applied once")
-    connections = redis.Redis(demo.nodes["n1"]["address"], decode_responses=True).client_list()
+    connections = plain_redis(demo.nodes["n1"]["address"], decode_responses=True).client_list()
     for prefix in ("raft", "primary"):
         used = {one["lane"] for one in connections if one["name"].startswith(prefix)}
         claim(len(used) == REACTORS, f"the {prefix} keyspaces are served on all reactors", connections)
@@ -182,7 +183,7 @@ def other_protocols_use_every_reactor(demo):
     def reactors_of(prefix):
         for one in clients.values():
             one.get(keys[0])
-        connections = redis.Redis(demo.nodes["n1"]["address"], decode_responses=True).client_list()
+        connections = plain_redis(demo.nodes["n1"]["address"], decode_responses=True).client_list()
         return {one["lane"] for one in connections if one["name"].startswith(prefix)}
 
     wait_for(

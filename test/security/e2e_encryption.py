@@ -17,6 +17,7 @@ from demo_cluster import BINARY, NETWORK, DemoCluster, claim, does, main, run, w
 from golden import cql
 from support.data_models import CLIENTS, ERRORS, S3, Bucket, Cql, Etcd, Events, Queue, RedisModel, Registry, Sql, Topic, retried
 from support.procedures import Cluster, Table
+from support.redis_client import plain_redis
 
 MAGIC = b"COTCRYPT"
 PLAIN_NAMES = {"lock", "LOCK", "owner", "wal.end", "encryption-keys"}  # as the manual lists them
@@ -234,7 +235,7 @@ def a_held_version_delays_encryption():
 def keep_engines_busy(cluster, stopping):
     """Writes enough for flushes, compactions and new log segments, so that a rotation meets them."""
     while not stopping.wait(0.02):
-        with contextlib.suppress(*ERRORS, redis.RedisError), redis.Redis(cluster.host(), db=16, socket_timeout=120) as client:
+        with contextlib.suppress(*ERRORS, redis.RedisError), plain_redis(cluster.host(), db=16, socket_timeout=120) as client:
             client.set(f"ballast/{random.randrange(100)}", random.randbytes(50_000))
 
 

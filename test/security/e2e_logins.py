@@ -10,11 +10,11 @@ import stat
 import time
 
 import psycopg2
-import redis
 
 from demo_cluster import BINARY, NETWORK, claim, does, main, run, wait_for
 from protocols.cql.cql_frames import RawConnection
 from security.logins_support import CLIENT_SECRET, KafkaConnection, Provider, SingleSignOn, code_login, device_login, get
+from support.redis_client import plain_redis
 
 
 def encode(part):
@@ -143,7 +143,7 @@ def a_removed_user_needs_a_newer_token(demo):
             claim(query(sql, f"DROP ROLE {name}") == [], "SQL drops the user")
 
     def by_redis(name):
-        with redis.Redis(host, username="root", password="root-secret", socket_timeout=120) as client:
+        with plain_redis(host, username="root", password="root-secret", socket_timeout=120) as client:
             client.acl_deluser(name)
 
     def by_cql(name):

@@ -10,6 +10,7 @@ import redis
 
 from demo_cluster import DemoCluster, claim, does, main, wait_for
 from support.data_models import send
+from support.redis_client import plain_redis
 
 demo = DemoCluster(1, options=["--production-defaults"])
 
@@ -19,7 +20,7 @@ def host():
 
 
 def redis_of(user):
-    client = redis.Redis(host(), username=user, password="secret", single_connection_client=True, socket_timeout=120)
+    client = plain_redis(host(), username=user, password="secret", single_connection_client=True, socket_timeout=120)
     client.ping()
     return client
 

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """Replays PostgreSQL's regression SQL on a demo node and on PostgreSQL side by side, and reports how the answers differ.
 
     test/sql/peer $PWD/test/sql/regress.py $PWD/build/release/coterie /path/to/postgresql-15.x join with > report

@@ -13,12 +13,12 @@ import time
 from xml.etree import ElementTree
 
 import psycopg2
-import redis
 
 from claims import NO_ANSWER, wait_for
 from demo_cluster import does
 from golden import cql
 from protocols.kafka.kafka_wire import Broker, batch, batches
+from support.redis_client import plain_redis
 
 ETCD, ADMIN, QUEUES, CONSUL, S3, WEBHDFS = 2379, 7070, 7072, 8500, 9000, 9870
 ERRORS = (*NO_ANSWER, psycopg2.Error)
@@ -131,7 +131,7 @@ class Redis(Client):
         )
 
     def connect(self, host):
-        return redis.Redis(host, db=self.database, socket_timeout=TIMEOUT_S, decode_responses=True)
+        return plain_redis(host, db=self.database, socket_timeout=TIMEOUT_S, decode_responses=True)
 
     def put(self, host, number):
         with self.connect(host) as client:

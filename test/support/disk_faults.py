@@ -10,14 +10,15 @@ from collections.abc import Iterator
 from pathlib import Path
 
 import psycopg2
-import redis
+
+from support.redis_client import plain_redis
 
 
 class SlowDisk:
     def __init__(self, directory: Path) -> None:
         self.directory = directory
         library = directory / "slow_disk_shim.so"
-        compiler = shutil.which("clang-19") or "cc"
+        compiler = shutil.which("clang-22") or "cc"
         subprocess.run([compiler, "-O1", "-shared", "-fPIC", "-o", library, Path(__file__).with_name("slow_disk_shim.c")], check=True)
         self.environment = {"LD_PRELOAD": str(library), "SLOW_DISK": str(directory)}
 
@@ -74,7 +75,7 @@ class EtcdKeys:
 
 class RedisKeys:
     def __init__(self, host: str, database: int) -> None:
-        self.client = redis.Redis(host=host, db=database, socket_timeout=300)
+        self.client = plain_redis(host=host, db=database, socket_timeout=300)
 
     def put(self, values: dict[int, str]) -> None:
         self.client.mset({key_of(number): value for number, value in values.items()})

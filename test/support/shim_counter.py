@@ -10,7 +10,7 @@ def preloading(shim, directory):
     """Compiles the library into `directory`, and returns the nodes' environment."""
     library = Path(directory, f"{shim}.so")
     sources = [Path(__file__).with_name(f"{name}.c") for name in (shim, "shim_counter")]
-    subprocess.run([shutil.which("clang-19") or "cc", "-O1", "-fno-builtin", "-shared", "-fPIC", "-o", library, *sources], check=True)
+    subprocess.run([shutil.which("clang-22") or "cc", "-O1", "-fno-builtin", "-shared", "-fPIC", "-o", library, *sources], check=True)
     return {"LD_PRELOAD": str(library), "SHIM_COUNTERS": str(directory)}
 
 

@@ -10,6 +10,7 @@ import threading
 import redis
 
 from demo_cluster import DemoCluster, claim, does, main, wait_for
+from support.redis_client import plain_redis
 
 RAFT, QUORUM_FSYNC, INTERVAL = 1, 20, 21  # Redis databases
 ALL = "n1,n2,n3"
@@ -23,7 +24,7 @@ def request(demo, node, method, target, body=None, port=7070):
 
 
 def client(demo, database, node="n1"):
-    return redis.Redis(demo.nodes[node]["address"], db=database, socket_timeout=60)
+    return plain_redis(demo.nodes[node]["address"], db=database, socket_timeout=60)
 
 
 def eventually(what, call):

@@ -10,9 +10,8 @@ import subprocess
 import tempfile
 from pathlib import Path
 
-import redis
-
 from demo_cluster import BINARY, NETWORK, DemoCluster, claim, does, main, run, wait_for
+from support.redis_client import plain_redis
 
 QUIET = ("--report", "none", "--output", "json")
 KEYSPACES = {
@@ -64,7 +63,7 @@ def a_leaderless_keyspace_is_not_linearizable():
             interrupted.send_signal(signal.SIGINT)
             claim(interrupted.wait() not in (0, 8), "an interrupted run has no verdict")
         claim("verify-" not in does(demo, "status", "--wait", "healthy", "--timeout", "100s"), "no fault and no scratch keyspace is left")
-        claim([redis.Redis(f"{NETWORK}.1", db=database).dbsize() for database in (0, 1)] == [0, 0], "the named keyspaces were not written")
+        claim([plain_redis(f"{NETWORK}.1", db=database).dbsize() for database in (0, 1)] == [0, 0], "the named keyspaces were not written")
 
 
 def verify_server(target, *endpoints, duration="2s"):
@@ -86,7 +85,7 @@ def a_redis_replica_is_stale():
 
             operations = wait_for("a run has a stale read", stale_read)
             claim(any(one["endpoint"] == f"{replica}:6379" for one in operations), "it is at the replica", operations)
-            claim(redis.Redis(primary).dbsize() == 0, "the keys are removed")
+            claim(plain_redis(primary).dbsize() == 0, "the keys are removed")
 
 
 def etcd_is_linearizable():

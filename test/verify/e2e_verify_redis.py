@@ -6,9 +6,8 @@ import os
 import subprocess
 import tempfile
 
-import redis
-
 from demo_cluster import NETWORK, DemoCluster, claim, does, main, run, wait_for
+from support.redis_client import plain_redis
 from verify.verify_support import UNDECIDED, VALID, Once, claim_found, claim_valid, lockstep, proxy, read_resp, verify, workloads
 
 ALL = ("redis-register", "redis-set", "redis-counter")
@@ -45,7 +44,7 @@ def redis_server():
         with subprocess.Popen(words, stdout=subprocess.DEVNULL) as process:
             try:
                 wait_for("Redis serves", lambda: "PONG" in run("redis-cli", "-h", SERVER, "PING").out)
-                yield redis.Redis(SERVER)
+                yield plain_redis(SERVER)
             finally:
                 process.kill()
 

@@ -12,9 +12,9 @@ import threading
 from pathlib import Path
 
 import psycopg2
-import redis
 
 from demo_cluster import AT_END, BINARY, NETWORK, DemoCluster, claim, does, main, run, wait_for
+from support.redis_client import plain_redis
 from verify.verify_support import UNDECIDED, VALID, VIOLATED, Once, claim_found, claim_valid, lockstep, proxy, read_resp, verify, workloads
 
 SQL = ("sql-serializable", "sql-repeatable-read", "sql-read-committed", "sql-snapshot", "sql-foreign-keys", "sql-migration")
@@ -254,7 +254,7 @@ def redis_server():
         words = ["redis-server", "--save", "", "--dir", directory, "--protected-mode", "no", "--bind", SERVER]
         with subprocess.Popen(words, stdout=subprocess.DEVNULL) as process:
             try:
-                client = redis.Redis(SERVER)
+                client = plain_redis(SERVER)
                 wait_for("Redis serves", client.ping)
                 yield client
             finally:

@@ -62,6 +62,21 @@ packages_of() {
 # The shared libraries that these programs load.
 libraries_of() { ldd "$@" | awk '/^\t/ && $3 ~ /^\// { print $3 }' | sort -u; }
 
+# The runtime of the GCC that built the program, which is newer than Debian's. system_libraries_of leaves it out.
+runtime_names='/(libstdc\+\+|libgcc_s)\.so'
+system_libraries_of() { libraries_of "$@" | grep -Ev "$runtime_names"; }
+
+# gcc_runtime DIRECTORY PREFIX: those libraries without their symbols, and their licence, which is the same in every version.
+gcc_runtime() {
+    local library
+    mkdir -p "$stage/$1"
+    for library in $(libraries_of "$binary" | grep -E "$runtime_names"); do
+        strip --strip-unneeded -o "$stage/$1/$(basename "$library")" "$library"
+        chmod 644 "$stage/$1/$(basename "$library")"
+    done
+    licenses "$2" libstdc++6
+}
+
 # archive DIRECTORY FILE: a compressed archive of a staged directory.
 archive() {
     tar -C "$stage" --sort=name --owner=0 --group=0 --numeric-owner --mtime="@$SOURCE_DATE_EPOCH" -c "$1" | gzip "-${level}n" >"$2"
@@ -92,13 +107,14 @@ deb() {
     common usr
     install -D -m 755 "$stage/program" "$stage/usr/bin/coterie"
     rm "$stage/program"
+    gcc_runtime usr/lib/coterie usr
     put 644 "$here/coterie.service" lib/systemd/system/coterie.service
     put 644 "$here/coterie.toml" etc/coterie/coterie.toml
     put 644 "$source/LICENSE" usr/share/doc/coterie/copyright
     mkdir -p "$stage/var/lib/coterie" "$scripts"
-    # dpkg-shlibdeps wants to stand in a source package.
+    # dpkg-shlibdeps wants to stand in a source package. It needs an absolute path to find the package's own libraries.
     mkdir "$stage/debian" && printf 'Source: coterie\n\nPackage: coterie\nArchitecture: any\n' >"$stage/debian/control"
-    depends=$(cd "$stage" && dpkg-shlibdeps -O usr/bin/coterie 2>/dev/null | sed 's/^shlibs:Depends=//')
+    depends=$(cd "$stage" && dpkg-shlibdeps -O "$stage/usr/bin/coterie" 2>/dev/null | sed 's/^shlibs:Depends=//')
     rm -r "$stage/debian"
     # Every node must know the same time zones, and Debian 13 has names such as US/Eastern in a package of their own.
     if [[ $(</etc/debian_version) == 13.* ]]; then depends+=", tzdata-legacy"; fi
@@ -129,9 +145,10 @@ tarball() {
     common "$name"
     install -D -m 755 "$stage/program" "$stage/$name/lib/coterie"
     rm "$stage/program"
-    libraries=$(libraries_of "$binary" | grep -Ev '/(libc|libm|libdl|librt|libpthread|libresolv)\.so')
+    libraries=$(system_libraries_of "$binary" | grep -Ev '/(libc|libm|libdl|librt|libpthread|libresolv)\.so')
     for library in $libraries; do put 755 "$library" "$name/lib/$(basename "$library")"; done
     licenses "$name" $(packages_of $libraries)
+    gcc_runtime "$name/lib" "$name"
     put 755 "$here/run.sh" "$name/bin/coterie"
     put 644 "$here/coterie.toml" "$name/coterie.toml"
     put 644 "$here/coterie.service" "$name/coterie.service"
@@ -146,7 +163,7 @@ image_programs=(bash base64 cat chmod cp curl date df du env getent grep head ln
 # The image's first layer: the parts of this Debian system that the program uses. It changes only when Debian's packages do.
 system_layer() {
     local root=$stage/system programs=("${image_programs[@]/#//usr/bin/}") libraries loader converters file packages
-    libraries=$(libraries_of "$binary" "${programs[@]}")
+    libraries=$(system_libraries_of "$binary" "${programs[@]}")
     loader=$(ldd "$binary" | awk '$1 ~ /^\// { print $1 }')
     for file in "${programs[@]}" $libraries "$loader"; do put 755 "$file" "system/usr${file#/usr}"; done
     for file in bin lib lib64; do
@@ -181,6 +198,7 @@ image() {
     put 644 "$source/LICENSE" coterie/usr/share/doc/coterie/copyright
     put 644 "$source/NOTICE" coterie/usr/share/doc/coterie/NOTICE
     static_licenses coterie/usr
+    gcc_runtime coterie/usr/lib coterie/usr
     "$here/oci.py" --version "$version" --architecture "$architecture" --level "$level" --output "$package" "$stage"/{system,coterie}
     echo "$package"
 }

@@ -2,6 +2,7 @@
 // must print the same. What differs by nature is masked: addresses, ids, terms, versions, sizes,
 // hashes.
 #include <gtest/gtest.h>
+#include <unistd.h>
 
 #include <algorithm>
 #include <filesystem>

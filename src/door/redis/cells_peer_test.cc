@@ -2,6 +2,7 @@
 // same; where Redis promises no order, the same elements. What needs agreement is left out: the
 // other tests show that it is refused.
 #include <gtest/gtest.h>
+#include <unistd.h>
 
 #include <filesystem>
 #include <regex>

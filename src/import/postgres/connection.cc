@@ -78,7 +78,7 @@ PgResult<PgConnection::ResultPtr> PgConnection::Check(PGresult* result) const {
 PgResult<std::vector<std::vector<std::string>>> PgConnection::Query(const std::string& sql) {
   COT_ASSIGN(const ResultPtr result, Check(PQexec(connection_.get(), sql.c_str())));
   std::vector<std::vector<std::string>> rows(static_cast<std::size_t>(PQntuples(result.get())));
-  for (int row = 0; std::vector<std::string> & fields : rows) {
+  for (int row = 0; std::vector<std::string>& fields : rows) {
     for (int column = 0; column < PQnfields(result.get()); ++column)
       fields.emplace_back(PQgetvalue(result.get(), row, column));
     ++row;

@@ -1,5 +1,6 @@
 // As peer_test.cc, which says on which keyspaces: scripts and functions.
 #include <gtest/gtest.h>
+#include <unistd.h>
 
 #include <span>
 #include <string>

@@ -105,7 +105,7 @@ std::string DefinitionPrinter::PrintWithQuery(const PgQuery__CommonTableExpr& qu
     // The grammar takes no cast with :: here, so the type goes before the literal.
     const auto mark = [this](const Term& one) {
       return one.form != Form::kConstant || one.text == one.word ? one.text
-             : one.word == "NULL"                                ? one.word
+             : one.word == "NULL" ? one.word
                                   : TypeText(one.type) + " " + one.word;
     };
     if (marks[0].text != "true" || marks[1].text != "false")

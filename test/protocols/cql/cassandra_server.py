@@ -4,6 +4,7 @@ import json
 import socket
 import subprocess
 import time
+from pathlib import Path
 
 OPENED = [
     "jdk.internal.misc",
@@ -54,7 +55,7 @@ class CassandraNode:
         with self.log.open("w") as log:
             self.process = subprocess.Popen(
                 [
-                    "java",
+                    next(Path("/usr/lib/jvm").glob("java-17-openjdk-*/bin/java")),  # the latest that Cassandra 5.0 supports
                     *java_options,
                     *(f"--add-opens=java.base/{name}=ALL-UNNAMED" for name in OPENED),
                     f"-javaagent:{next(libraries.glob('jamm-*.jar'))}",

@@ -12,6 +12,7 @@ from e2e_sql import SqlCluster
 from protocols.postgres.e2e_sql_integrity import ask
 from protocols.postgres.e2e_sql_sessions import expect, refusal, session
 from protocols.queues.sqs_client import sqs
+from support.redis_client import plain_redis
 
 AWAITS = "-c coterie.await_delivery=on"
 LARGE_RECORDS = int(os.environ.get("RECORDS", "30000"))
@@ -288,8 +289,8 @@ def events_keep_their_order(demo):
 def an_invalidation_aborts_a_filler(demo):
     wait_for("SQL is served", lambda: not refusal(demo))
     does(demo, "keyspace", "create", "cache", "--model", "redis", "--redis-database", 9)
-    cache = redis.Redis(demo.nodes["n2"]["address"], db=9)
-    merging = redis.Redis(demo.nodes["n2"]["address"])  # it has no WATCH and no scripts
+    cache = plain_redis(demo.nodes["n2"]["address"], db=9)
+    merging = plain_redis(demo.nodes["n2"]["address"])  # it has no WATCH and no scripts
     merging.set("cached", 1)
     cache.hset("cached", "a", 1)
     with session(demo, options=AWAITS) as one, cache.pipeline() as filler:

@@ -12,6 +12,7 @@ import time
 import redis
 
 from demo_cluster import BINARY, NETWORK, DemoCluster, claim, main, wait_for
+from support.redis_client import plain_redis
 
 MAIN = 1  # the demo's raft keyspace
 HOST, PORT = f"{NETWORK}.200", 7101
@@ -30,7 +31,7 @@ def redis_server(demo):
              "--protected-mode", "no"]
     with subprocess.Popen(["redis-server", *words], stdout=subprocess.DEVNULL) as server:
         try:
-            source, other = (redis.Redis(HOST, PORT, db=number, decode_responses=True) for number in (0, 3))
+            source, other = (plain_redis(HOST, PORT, db=number, decode_responses=True) for number in (0, 3))
             wait_for("redis-server answers", source.ping)
             source.flushall()
             yield source, other
@@ -42,7 +43,7 @@ def redis_server(demo):
 def following(demo, source):
     """Yields the importer's process. Afterwards the target must come to equal the source."""
     address = demo.nodes["n1"]["address"]
-    target = redis.Redis(address, db=MAIN, decode_responses=True, socket_timeout=60)
+    target = plain_redis(address, db=MAIN, decode_responses=True, socket_timeout=60)
     wait_for("the keyspace is empty", target.flushdb)
     words = [BINARY, "import", "redis", f"{HOST}:{PORT}", "--follow", "--keyspace", "main", "--scratch", demo.path, "--output", "json",
              "--to", f"{address}:6379"]

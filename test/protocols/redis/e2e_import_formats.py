@@ -14,6 +14,7 @@ import redis
 
 from demo_cluster import BINARY, HERE, NETWORK, DemoCluster, claim, main, wait_for
 from protocols.http.e2e_service_urls import issue
+from support.redis_client import plain_redis
 
 HOST, PORT = f"{NETWORK}.200", 7101
 FAR_MS = 4_102_444_800_000
@@ -50,7 +51,7 @@ NEWER = [
 
 
 def connect(*address, **options):
-    client = redis.Redis(*address, decode_responses=True, socket_timeout=300, **options)
+    client = plain_redis(*address, decode_responses=True, socket_timeout=300, **options)
     client.response_callbacks.clear()
     return client
 

@@ -6,9 +6,8 @@ import tempfile
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
-import redis
-
 from demo_cluster import DemoCluster, claim, main, run, wait_for
+from support.redis_client import plain_redis
 
 PRODUCTION = ["--production-defaults"]
 
@@ -42,7 +41,7 @@ def redis_numbers_change_online():
         wait_for("database 0 serves", lambda: redis_cli(demo, "SET", "owner", "redis") == "OK")
         for number in (16, 2**32 - 1):
             claim("out of range" in redis_cli(demo, "SELECT", number), f"database {number} leads nowhere")
-        by_name = redis.Redis(host=demo.nodes["n1"]["address"], single_connection_client=True, socket_timeout=60)
+        by_name = plain_redis(host=demo.nodes["n1"]["address"], single_connection_client=True, socket_timeout=60)
         by_name.execute_command("COTERIE", "USE", "main")
         claim(by_name.get("owner") == b"etcd" and by_name.execute_command("COTERIE", "KEYSPACE")[2:4] == [b"database", -1],
               "a keyspace without a number is reached by name")

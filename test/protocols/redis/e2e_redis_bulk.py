@@ -9,12 +9,11 @@ import socket
 import time
 from concurrent.futures import ThreadPoolExecutor
 
-import redis
-
 from demo_cluster import claim, does, main
 from resources.redis_workloads import encode
 from support.data_models import ADMIN, request, retried
 from support.procedures import Cluster
+from support.redis_client import plain_redis
 
 MEMBERS = int(os.environ.get("MEMBERS", 20_000))
 BUDGET_MIB = 16
@@ -25,7 +24,7 @@ SHARDED = 7  # a database
 def connect(database=0):
     if database == SHARDED and "sharded" not in CLUSTER.keyspaces():
         does(CLUSTER, "keyspace", "create", "sharded", "--model", "redis", "--shards", 2, "--replicas", 1, "--redis-database", SHARDED)
-    client = redis.Redis(CLUSTER.host(), db=database, socket_timeout=900)
+    client = plain_redis(CLUSTER.host(), db=database, socket_timeout=900)
     retried("the database serves", client.dbsize)
     return client
 

@@ -4,11 +4,10 @@
 import random
 import re
 
-import redis
-
 from demo_cluster import claim, does, main, wait_for
 from support.data_models import ADMIN, request, retried
 from support.procedures import Cluster
+from support.redis_client import plain_redis
 
 # With so little memory and so many log compactions, a few megabytes cross every boundary.
 CLUSTER = Cluster(3, MEMORY="128MiB", SNAPSHOT_EVERY_ENTRIES="40")
@@ -18,7 +17,7 @@ DRAW = random.Random(1)
 
 
 def connect(node):
-    client = redis.Redis(CLUSTER.nodes[node]["address"], socket_timeout=120)
+    client = plain_redis(CLUSTER.nodes[node]["address"], socket_timeout=120)
     retried(f"{node} serves", client.dbsize)
     return client
 

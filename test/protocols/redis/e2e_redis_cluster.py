@@ -264,7 +264,7 @@ def a_database_is_created_again_with_other_shards(demo):
 
 
 def a_cluster_client_survives_a_master(demo):
-    victim = use_shards(demo)[-1]  # redis-py 4.3 cannot reload the slots if the first master is down
+    victim = use_shards(demo)[-1]
     logging.getLogger("redis.cluster").disabled = True  # it logs every failed attempt
     addresses = [redis.cluster.ClusterNode(node["address"], 6379) for node in demo.nodes.values()]
     client = RedisCluster(startup_nodes=addresses, socket_timeout=60)

@@ -7,12 +7,11 @@ import socket
 import tempfile
 from collections import Counter
 
-import redis
-
 from demo_cluster import DemoCluster, claim, does, main, wait_for
 from operations.e2e_damage import metric
 from support.data_models import retried
 from support.procedures import NEWEST_VERSION, active_versions
+from support.redis_client import plain_redis
 from support.shim_counter import preloading, shim_count
 
 # One connection with deep pipelines gives batches whose size does not depend on the machine's speed.
@@ -90,7 +89,7 @@ def commands_on_resident_data_are_cheap():
             wait_for("the newest format is active", lambda: active_versions(demo) == {NEWEST_VERSION})
             does(demo, "keyspace", "create", "costs", "--model", "redis", "--redis-database", 20)
             for node in demo.nodes.values():
-                retried("the keyspace serves", lambda node=node: redis.Redis(node["address"], db=20).set("checkpoints", 0))
+                retried("the keyspace serves", lambda node=node: plain_redis(node["address"], db=20).set("checkpoints", 0))
             retried("n1 leads", lambda: does(demo, "keyspace", "lead", "costs", "n1"))
             load = Load(demo)
             for name in demo.nodes:

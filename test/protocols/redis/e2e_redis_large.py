@@ -16,6 +16,7 @@ import redis
 
 from claims import skip
 from demo_cluster import BINARY, DemoCluster, claim, main, wait_for
+from support.redis_client import plain_redis
 
 MAIN = 1  # the demo's raft keyspace
 MEMBERS = int(os.environ.get("MEMBERS", 12_000))
@@ -24,7 +25,7 @@ STRING_BYTES = 64 << 20 if MEMBERS >= 1_000_000 else 5 << 20
 
 
 def connect(demo, name):
-    return redis.Redis(demo.nodes[name]["address"], db=MAIN, socket_timeout=900)
+    return plain_redis(demo.nodes[name]["address"], db=MAIN, socket_timeout=900)
 
 
 def active_version(node):

@@ -14,6 +14,7 @@ from claims import skip
 from demo_cluster import BINARY, NETWORK, claim, does, fill_disks, main, run, small_disks, wait_for
 from support.data_models import ADMIN, request, retried, send
 from support.procedures import Cluster, archiving
+from support.redis_client import plain_redis
 
 READS = {
     b"string": ("GET",),
@@ -27,7 +28,7 @@ FAR_MS = 4_000_000_000_000
 
 
 def connect(cluster, name):
-    client = redis.Redis(cluster.host(), single_connection_client=True, socket_timeout=120)
+    client = plain_redis(cluster.host(), single_connection_client=True, socket_timeout=120)
     retried(f"{name} is selected", lambda: client.execute_command("COTERIE", "USE", name))
     retried(f"{name} serves", client.dbsize)
     return client
@@ -103,11 +104,11 @@ def the_model_is_declared(cluster):
     refused(cluster, ("keyspace", "alter", "redis", "--partition", "usual"), "keeps the Redis model")
     refused(cluster, ("keyspace", "alter", "redis", "--shards", 2), "Cannot change shards")
     does(cluster, "keyspace", "create", "redis", "--replication", "raft", "--redis-database", 0)  # as scripts of earlier releases do
-    retried("SELECT creates a database", redis.Redis(cluster.host(), db=7).dbsize)
+    retried("SELECT creates a database", plain_redis(cluster.host(), db=7).dbsize)
     does(cluster, "keyspace", "create", "seven", "--replication", "raft", "--redis-database", 7)
     numbers = {name: one["redis_database"] for name, one in cluster.keyspaces().items()}
     claim(numbers["seven"] == 7 and numbers["redis7"] is None, "an empty default keyspace gives up its number", numbers)
-    retried("another database is written", lambda: redis.Redis(cluster.host(), db=8).set("key", 1))
+    retried("another database is written", lambda: plain_redis(cluster.host(), db=8).set("key", 1))
     refused(cluster, ("keyspace", "alter", "seven", "--redis-database", 8), "which has keys")
     drop(cluster, "seven", "redis7", "redis8")
 
@@ -375,8 +376,8 @@ def an_import_reaches_every_shard(cluster):
         ["redis-server", "--bind", host, "--dir", cluster.path, "--save", "", "--protected-mode", "no"], stdout=subprocess.DEVNULL
     ) as server:
         try:
-            wait_for("Redis serves", redis.Redis(host).ping)
-            source = redis.Redis(host, single_connection_client=True)
+            wait_for("Redis serves", plain_redis(host).ping)
+            source = plain_redis(host, single_connection_client=True)
             fill(source)
             source.save()
             target = ("--keyspace", "imported", "--to", f"{cluster.host()}:6379")

@@ -5,11 +5,10 @@ KEYS sets their number; `make test-long` goes beyond the 256 MiB that a command 
 
 import os
 
-import redis
-
 from demo_cluster import claim, does, main
 from support.data_models import retried
 from support.procedures import Cluster
+from support.redis_client import plain_redis
 
 KEYS = int(os.environ.get("KEYS", 2500))
 CLUSTER = Cluster(3, REQUEST_MEMORY=f"{12 + KEYS // 400}MiB", REQUEST_TIMEOUT="120s")
@@ -19,7 +18,7 @@ return sum"""
 
 
 def connect(node="n1"):
-    client = redis.Redis(CLUSTER.nodes[node]["address"], socket_timeout=900)
+    client = plain_redis(CLUSTER.nodes[node]["address"], socket_timeout=900)
     retried("the database serves", client.dbsize)
     return client
 

@@ -8,13 +8,14 @@ import threading
 import redis
 
 from demo_cluster import DemoCluster, claim, does, main, run, wait_for
+from support.redis_client import plain_redis
 
 KINDS = {11: ["--model", "redis", "--partition", "slot", "--shards", "4"], 12: ["--replication", "leaderless"],
          13: ["--replication", "raft", "--partition", "range"], 14: ["--replication", "paxos"]}
 
 
 def client(demo, database=0):
-    return redis.Redis(demo.nodes["n1"]["address"], db=database)
+    return plain_redis(demo.nodes["n1"]["address"], db=database)
 
 
 def export(demo, node="n2"):
@@ -32,12 +33,12 @@ def loaded(demo):
     def is_up():
         claim(server.poll() is None, "Redis loads the file", server.poll() is not None and server.stdout.read())
         with contextlib.suppress(redis.ConnectionError):
-            return redis.Redis(unix_socket_path=socket).ping()
+            return plain_redis(unix_socket_path=socket).ping()
         return False
 
     try:
         wait_for("Redis answers", is_up)
-        yield lambda database=0: redis.Redis(unix_socket_path=socket, db=database)
+        yield lambda database=0: plain_redis(unix_socket_path=socket, db=database)
     finally:
         server.kill()
         server.wait()

@@ -4,10 +4,10 @@ killed or cut off; a cut-off node tells health checks; INFO, CONFIG and MODULE g
 
 import functools
 
-import redis
 from redis.sentinel import Sentinel
 
 from demo_cluster import DemoCluster, claim, main, wait_for
+from support.redis_client import plain_redis
 
 NAME = "mymaster"
 
@@ -17,7 +17,7 @@ def addresses(demo):
 
 
 def direct(demo, node, **options):
-    return redis.Redis(addresses(demo)[node], decode_responses=True, socket_timeout=60, **options)
+    return plain_redis(addresses(demo)[node], decode_responses=True, socket_timeout=60, **options)
 
 
 def fault(demo, *words):

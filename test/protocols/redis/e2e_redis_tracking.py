@@ -3,9 +3,8 @@
 
 import socket
 
-import redis
-
 from demo_cluster import DemoCluster, claim, main, wait_for
+from support.redis_client import plain_redis
 
 
 class Tracker:
@@ -27,7 +26,7 @@ class Tracker:
 
 
 def plain(demo):
-    return redis.Redis(demo.nodes["n1"]["address"], socket_timeout=60)
+    return plain_redis(demo.nodes["n1"]["address"], socket_timeout=60)
 
 
 def a_flush_invalidates_everything(demo):

@@ -6,11 +6,10 @@ import os
 import random
 import time
 
-import redis
-
 from demo_cluster import DemoCluster, claim, does, main, wait_for
 from support.data_models import retried
 from support.procedures import NEWEST_VERSION, active_versions
+from support.redis_client import plain_redis
 
 VALUE_BYTES = int(os.environ.get("VALUE_BYTES", 1024))
 KEYS, BATCH = (int(os.environ.get("MEBIBYTES", 1024)) << 20) // VALUE_BYTES, 256
@@ -26,7 +25,7 @@ def a_crashed_node_has_all_its_data():
     with DemoCluster(nodes=1, environment={"COTERIE_MEMORY": os.environ.get("MEMORY", "4GiB"), "COTERIE_REQUEST_TIMEOUT": "60s"}) as demo:
         wait_for("the newest format is active", lambda: active_versions(demo) == {NEWEST_VERSION})
         does(demo, "keyspace", "create", "large", "--model", "redis", "--redis-database", 20)
-        client = redis.Redis(demo.nodes["n1"]["address"], db=20, socket_timeout=300)
+        client = plain_redis(demo.nodes["n1"]["address"], db=20, socket_timeout=300)
         for begin in range(0, KEYS, BATCH):
             retried("a batch is written", lambda begin=begin: client.mset({key: value(key) for key in range(begin, begin + BATCH)}))
         does(demo, "fault", "kill", "n1")

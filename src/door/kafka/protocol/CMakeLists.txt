@@ -1,10 +1,9 @@
 # The codecs are generated from messages.txt, for the versions in apis.inc.
-find_package(Python3 REQUIRED COMPONENTS Interpreter)
 set(here ${CMAKE_CURRENT_SOURCE_DIR})
 set(made ${CMAKE_BINARY_DIR}/made/door/kafka/protocol)
 add_custom_command(
   OUTPUT ${made}/messages.h ${made}/serving.cc ${made}/asking.cc ${made}/samples.inc
-  COMMAND Python3::Interpreter -B ${here}/generate.py ${made}
+  COMMAND ${COTERIE_PYTHON} -B ${here}/generate.py ${made}
   DEPENDS ${here}/generate.py ${here}/table.py ${here}/apis.inc ${here}/messages.txt VERBATIM)
 
 coterie_library(coterie_door_kafka_protocol SOURCES errors.cc reader.cc writer.cc ${made}/serving.cc ${made}/messages.h DEPS coterie_base)

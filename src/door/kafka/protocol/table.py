@@ -6,7 +6,6 @@ import struct
 from collections.abc import Iterator
 from dataclasses import dataclass, field
 from pathlib import Path
-from typing import TypeAlias
 
 HERE = Path(__file__).resolve().parent
 INTEGER_BYTES = {"i8": 1, "i16": 2, "i32": 4, "i64": 8}
@@ -17,9 +16,9 @@ EMBEDDED = {"ConsumerProtocolSubscription": (0, 3)}
 FIELD = re.compile(r"(?P<name>\w+) (?P<array>\[)?(?P<type>\w+)\]?(?: \?(?P<null>[\d.]*))?(?: @(?P<versions>[\d.]+))?"
                    r"(?: #(?P<tag>\d+))?(?: =(?P<default>\S+))?")
 
-Versions: TypeAlias = tuple[int, int]  # both ends included
+type Versions = tuple[int, int]  # both ends included
 # UUIDs, texts and bytes are all `str`: 32 hexadecimal digits for a UUID, else ASCII.
-Value: TypeAlias = "bool | int | str | None | list[Value] | dict[str, Value]"
+type Value = bool | int | str | None | list[Value] | dict[str, Value]
 
 
 def within(versions: Versions | None, version: int) -> bool:
@@ -35,7 +34,7 @@ class Field:
     nullable: Versions | None
     tag: int | None
     default: str
-    fields: list["Field"] = field(default_factory=list)  # of a struct
+    fields: list[Field] = field(default_factory=list)  # of a struct
 
     def struct(self) -> bool:
         return self.type not in SCALARS

@@ -119,7 +119,7 @@ class VectorScanCursor final : public Cursor {
     while (!fetcher_.done()) {
       RowFetcher::Rows found;
       COT_CO_TRY(co_await fetcher_.Next(std::span(frame_.row, 1), &found));
-      for (std::size_t i = 0; Row & row : found.rows) {
+      for (std::size_t i = 0; Row& row : found.rows) {
         Row distance;
         const Frame frame{.row = &row, .outer = frame_.outer};
         if (!x_.TryInTurn(distance_, frame, &distance))

@@ -48,7 +48,7 @@ class Customer(Base):
     email: Mapped[str]
     name: Mapped[str]
     country: Mapped[str]
-    orders: Mapped[list["Order"]] = relationship(back_populates="customer")
+    orders: Mapped[list[Order]] = relationship(back_populates="customer")
     favorites: Mapped[list[Product]] = relationship(secondary=favorite)
 
 
@@ -62,7 +62,7 @@ class Order(Base):
     reference: Mapped[str]
     total: Mapped[int]
     customer: Mapped[Customer] = relationship(back_populates="orders")
-    items: Mapped[list["Item"]] = relationship()
+    items: Mapped[list[Item]] = relationship()
 
 
 class Item(Base):
