@@ -117,8 +117,7 @@ coterie_cluster_test(damaged_reads_long operations/e2e_damaged_reads.py ENVIRONM
 coterie_cluster_test(damage_under_load_long operations/damage_under_load_long.py)
 set(releases b47999b3 b8ffa85e)
 foreach(release ${releases})
-  coterie_cluster_test(release_${release}_long compatibility/release_tests.py ENVIRONMENT RELEASE=${release} TIMEOUT 43200
-                       PYTHON /usr/bin/python3)  # it has the libraries for which the release's scripts were written
+  coterie_cluster_test(release_${release}_long compatibility/release_tests.py ENVIRONMENT RELEASE=${release} TIMEOUT 43200)
   set_tests_properties(release_${release}_long PROPERTIES PROCESSORS 3)
 endforeach()
 # The latest release is built in the directory that `make upgrade` uses.

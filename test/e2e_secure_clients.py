@@ -17,7 +17,8 @@ PROGRAMS = {
     "python": ([sys.executable, SOURCES / "python_clients.py"],
                {"PYTHONPATH": str(PACKAGES / "python/lib"), "PROTOCOL_BUFFERS_PYTHON_IMPLEMENTATION": "python"},
                ["python_etcd3", "redis_py"]),
-    "javascript": (["node", SOURCES / "javascript_client.js"], {"NODE_PATH": str(PACKAGES / "javascript/node_modules")}, ["etcd3"]),
+    "javascript": (["node", "--require", SOURCES.parent / "support/tls_by_address.js", SOURCES / "javascript_client.js"],
+                   {"NODE_PATH": str(PACKAGES / "javascript/node_modules")}, ["etcd3"]),
     "go": ([PACKAGES / "go/software"], {}, ["clientv3", "go_redis"]),
 }
 

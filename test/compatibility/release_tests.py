@@ -18,10 +18,12 @@ HERE = Path(__file__).resolve().parent
 RELEASE = os.environ["RELEASE"]
 HOME = BINARY.parent / "release_tests" / RELEASE
 TESTS = HOME / "source" / "test"
+PYTHON = "/usr/bin/python3"  # Debian's has the libraries for which the scripts were written
 AT_ONCE = 3  # as PROCESSORS in test/CMakeLists.txt; each script has its own addresses
 REASONS = ("wording", "lifted refusal", "corrected result", "internals", "race")
 # The scripts inspect a node that they have damaged, which would race with its automatic rebuild.
-ENVIRONMENT = {**os.environ, "PYTHONPATH": str(TESTS), "COTERIE_REBUILD_DAMAGED": "false"}
+ENVIRONMENT = {**os.environ, "PYTHONPATH": str(TESTS), "COTERIE_REBUILD_DAMAGED": "false",
+               "NODE_OPTIONS": f'--require "{HERE.parent}/support/tls_by_address.js"'}
 
 
 def check_out():
@@ -50,7 +52,7 @@ def short_scripts():
 
 def run_script(script, *arguments):
     """Each script has its own time limit, after which it stops its nodes."""
-    return subprocess.run([sys.executable, TESTS / script, *arguments], env=ENVIRONMENT, cwd=HOME,
+    return subprocess.run([PYTHON, TESTS / script, *arguments], env=ENVIRONMENT, cwd=HOME,
                           stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, errors="replace")
 
 

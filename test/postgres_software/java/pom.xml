@@ -2,6 +2,6 @@
   <modelVersion>4.0.0</modelVersion>
   <groupId>coterie.test</groupId><artifactId>software</artifactId><version>1</version>
   <dependencies>
-    <dependency><groupId>org.postgresql</groupId><artifactId>postgresql</artifactId><version>42.7.7</version></dependency>
+    <dependency><groupId>org.postgresql</groupId><artifactId>postgresql</artifactId><version>42.7.15</version></dependency>
   </dependencies>
 </project>

@@ -13,15 +13,14 @@ sys.path.insert(0, str(HERE.parent / "src/door/kafka/protocol"))
 table = importlib.import_module("table")
 
 LIBRARIES = BINARY.parent / "kafka_clients/java/lib"
-# Added in Kafka 4.2; kafka_clients/java/pom.xml names 4.1.
-NEWER_THAN_THE_CLIENT = {(api + side, version) for side in ("Request", "Response")
-                         for api, version in (("ShareFetch", 2), ("ShareAcknowledge", 2), ("DescribeShareGroupOffsets", 1))}
 
 
 def differences(fields, ours, theirs, path):
     """Where the client decoded other values than the sample has, or has other defaults for numbers that the version lacks."""
     # The client marks the fields that a later version of AddPartitionsToTxn replaces.
     theirs = {name.lower().replace("v3andbelow", ""): value for name, value in theirs.items()}
+    if path.startswith("TxnOffsetCommitRequest") and "generationidormemberepoch" in theirs:  # renamed for a later version
+        theirs["generationid"] = theirs.pop("generationidormemberepoch")
     for field in fields:
         where, name = f"{path}.{field.name}", field.name.replace("_", "")
         if field.name not in ours:
@@ -58,7 +57,7 @@ def the_java_client_agrees_on_every_message():
             if decoded["encoded"] != sample.encoded.hex():
                 wrong.append(f"{name}: the client writes {decoded['encoded']}, not {sample.encoded.hex()}")
     claim(not wrong, "the client reads and writes the same", *dict.fromkeys(wrong))
-    claim(unknown == NEWER_THAN_THE_CLIENT, "the client knows all other versions", sorted(unknown ^ NEWER_THAN_THE_CLIENT))
+    claim(not unknown, "the client knows all versions", sorted(unknown))
 
 
 if __name__ == "__main__":

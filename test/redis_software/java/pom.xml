@@ -2,6 +2,6 @@
   <modelVersion>4.0.0</modelVersion>
   <groupId>coterie.test</groupId><artifactId>software</artifactId><version>1</version>
   <dependencies>
-    <dependency><groupId>org.redisson</groupId><artifactId>redisson</artifactId><version>4.8.0</version></dependency>
+    <dependency><groupId>org.redisson</groupId><artifactId>redisson</artifactId><version>4.9.0</version></dependency>
   </dependencies>
 </project>

@@ -3,8 +3,10 @@ import org.apache.hadoop.conf.Configuration;
 import org.apache.hadoop.fs.FileSystem;
 import org.apache.hadoop.fs.Path;
 import org.apache.hadoop.fs.contract.*;
-import org.junit.runner.JUnitCore;
-import org.junit.runner.Result;
+import org.junit.platform.engine.discovery.DiscoverySelectors;
+import org.junit.platform.launcher.core.LauncherDiscoveryRequestBuilder;
+import org.junit.platform.launcher.core.LauncherFactory;
+import org.junit.platform.launcher.listeners.SummaryGeneratingListener;
 
 /** Runs Hadoop's file system contract tests against the URL in its argument. */
 public class Software {
@@ -55,11 +57,16 @@ public class Software {
 
   public static void main(String[] arguments) {
     url = arguments[0];
-    Result result = JUnitCore.runClasses(Append.class, Create.class, Delete.class, Mkdir.class, Open.class, Rename.class, Seek.class,
-        Concat.class, SetTimes.class);
-    result.getFailures().forEach(failure -> System.out.println("failed " + failure));
-    int passed = result.getRunCount() - result.getFailureCount() - result.getAssumptionFailureCount();
-    System.out.printf("passed %d of %d, skipped %d%n", passed, result.getRunCount(), result.getAssumptionFailureCount());
+    var request = LauncherDiscoveryRequestBuilder.request().selectors(DiscoverySelectors.selectClasses(
+        Append.class, Create.class, Delete.class, Mkdir.class, Open.class, Rename.class, Seek.class, Concat.class, SetTimes.class));
+    var listener = new SummaryGeneratingListener();
+    LauncherFactory.create().execute(request.build(), listener);
+    var result = listener.getSummary();
+    for (var failure : result.getFailures()) {
+      System.out.println("failed " + failure.getTestIdentifier().getUniqueId() + ": " + failure.getException());
+    }
+    System.out.printf("passed %d of %d, skipped %d%n",
+        result.getTestsSucceededCount(), result.getTestsFoundCount(), result.getTestsAbortedCount());
     System.exit(0);
   }
 }

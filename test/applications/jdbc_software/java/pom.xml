@@ -2,8 +2,8 @@
   <modelVersion>4.0.0</modelVersion>
   <groupId>coterie.test</groupId><artifactId>jdbc-software</artifactId><version>1</version>
   <dependencies>
-    <dependency><groupId>org.postgresql</groupId><artifactId>postgresql</artifactId><version>42.7.7</version></dependency>
-    <dependency><groupId>org.hibernate.orm</groupId><artifactId>hibernate-core</artifactId><version>6.6.13.Final</version></dependency>
-    <dependency><groupId>org.liquibase</groupId><artifactId>liquibase-core</artifactId><version>4.31.1</version></dependency>
+    <dependency><groupId>org.postgresql</groupId><artifactId>postgresql</artifactId><version>42.7.15</version></dependency>
+    <dependency><groupId>org.hibernate.orm</groupId><artifactId>hibernate-core</artifactId><version>7.4.18.Final</version></dependency>
+    <dependency><groupId>org.liquibase</groupId><artifactId>liquibase-core</artifactId><version>5.0.5</version></dependency>
   </dependencies>
 </project>

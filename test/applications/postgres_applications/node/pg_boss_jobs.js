@@ -1,7 +1,7 @@
 // pg-boss creates its schema, and workers on all nodes run each job once. usage: pg_boss_jobs.js URL...
 const assert = require("node:assert");
 const { setTimeout: sleep } = require("node:timers/promises");
-const PgBoss = require("pg-boss");
+const { PgBoss } = require("pg-boss");
 
 const JOBS = 60;
 const errors = [];
@@ -13,8 +13,12 @@ async function until(condition) {
   }
 }
 
+async function jobsIn(boss, queue, state) {
+  return (await boss.findJobs(queue)).filter((job) => job.state === state).length;
+}
+
 async function start(connectionString) {
-  const boss = new PgBoss({ connectionString, archiveCompletedAfterSeconds: 60, monitorStateIntervalSeconds: 1 });
+  const boss = new PgBoss({ connectionString, monitorIntervalSeconds: 1 });
   boss.on("error", (error) => errors.push(error));
   return boss.start();
 }
@@ -22,11 +26,11 @@ async function start(connectionString) {
 async function runsEachJobOnce(bosses) {
   const [first] = bosses;
   await first.createQueue("count");
-  await first.insert(Array.from({ length: JOBS }, (_, n) => ({ name: "count", data: { n } })));
+  await first.insert("count", Array.from({ length: JOBS }, (_, n) => ({ data: { n } })));
   const counted = [];
   const count = async (jobs) => void counted.push(...jobs.map((job) => job.data.n));
   await Promise.all(bosses.map((boss) => boss.work("count", { batchSize: 7, pollingIntervalSeconds: 0.5 }, count)));
-  await until(async () => (await first.getQueueSize("count", { before: "completed" })) === 0);
+  await until(async () => (await jobsIn(first, "count", "completed")) === JOBS);
   assert.deepStrictEqual(counted.sort((a, b) => a - b), [...Array(JOBS).keys()]);
 }
 
@@ -39,7 +43,7 @@ async function retriesAndGivesUp(first, last) {
     await last.fail("failing", id, { state });
     assert.strictEqual((await first.getJobById("failing", id)).state, state);
   }
-  await until(async () => (await first.getQueueSize("dead")) === 1);
+  await until(async () => (await jobsIn(first, "dead", "created")) === 1);
 }
 
 async function ordersAndDeduplicates(first, last) {
@@ -63,8 +67,8 @@ async function main(urls) {
   await runsEachJobOnce(bosses);
   await retriesAndGivesUp(first, last);
   await ordersAndDeduplicates(first, last);
-  await last.maintain();
-  assert.strictEqual((await last.countStates()).queues.count.completed, JOBS);
+  await last.supervise();
+  assert.strictEqual(await jobsIn(last, "count", "completed"), JOBS);
   await first.createQueue("unused");
   await last.deleteQueue("unused");
   assert.strictEqual(await first.getQueue("unused"), null);

@@ -2,6 +2,7 @@
   <modelVersion>4.0.0</modelVersion>
   <groupId>coterie.test</groupId><artifactId>spring-cloud-aws</artifactId><version>1</version>
   <dependencies>
-    <dependency><groupId>io.awspring.cloud</groupId><artifactId>spring-cloud-aws-starter-sqs</artifactId><version>3.4.0</version></dependency>
+    <dependency><groupId>io.awspring.cloud</groupId><artifactId>spring-cloud-aws-starter-sqs</artifactId><version>4.1.0</version></dependency>
+    <dependency><groupId>org.springframework.boot</groupId><artifactId>spring-boot-starter-jackson</artifactId><version>4.0.7</version></dependency>
   </dependencies>
 </project>

@@ -3,7 +3,7 @@
   <groupId>coterie.test</groupId><artifactId>zipkin</artifactId><version>1</version>
   <dependencies>
     <dependency>
-      <groupId>io.zipkin</groupId><artifactId>zipkin-server</artifactId><version>3.5.1</version><classifier>exec</classifier>
+      <groupId>io.zipkin</groupId><artifactId>zipkin-server</artifactId><version>3.6.1</version><classifier>exec</classifier>
       <exclusions><exclusion><groupId>*</groupId><artifactId>*</artifactId></exclusion></exclusions>
     </dependency>
   </dependencies>

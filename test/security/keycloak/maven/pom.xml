@@ -3,7 +3,7 @@
   <groupId>coterie.test</groupId><artifactId>keycloak</artifactId><version>1</version>
   <dependencies>
     <dependency>
-      <groupId>org.keycloak</groupId><artifactId>keycloak-quarkus-dist</artifactId><version>26.0.7</version><type>tar.gz</type>
+      <groupId>org.keycloak</groupId><artifactId>keycloak-quarkus-dist</artifactId><version>26.7.3</version><type>tar.gz</type>
       <exclusions><exclusion><groupId>*</groupId><artifactId>*</artifactId></exclusion></exclusions>
     </dependency>
   </dependencies>
