@@ -12,6 +12,18 @@ cmake_path(GET libgcc PARENT_PATH gcc_directory)
 add_compile_options(--gcc-install-dir=${gcc_directory})
 add_link_options(--gcc-install-dir=${gcc_directory})
 
+# Otherwise only the finished binary would show that the loader finds an older libstdc++. Waiting on an atomic needs that of GCC 16.
+try_run(exit_code compiled
+        SOURCE_FROM_CONTENT runtime.cc "#include <atomic>\nint main() { std::atomic<int> value(1); value.wait(0); value.notify_one(); }\n"
+        COMPILE_DEFINITIONS --gcc-install-dir=${gcc_directory} LINK_OPTIONS --gcc-install-dir=${gcc_directory}
+        NO_CACHE COMPILE_OUTPUT_VARIABLE output RUN_OUTPUT_VARIABLE run_output)
+if(NOT compiled)
+  message(FATAL_ERROR "${CMAKE_CXX_COMPILER} cannot use the standard library in ${gcc_directory}:\n${output}")
+elseif(NOT exit_code EQUAL 0)
+  message(FATAL_ERROR "Programs do not find the libstdc++.so.6 of ${GXX}. Add its directory to /etc/ld.so.conf and run ldconfig, or to "
+                      "LD_LIBRARY_PATH.\n${run_output}")
+endif()
+
 # The build's own scripts need only the standard library. Tests run in the environment that tools/install-packages.sh creates.
 set(COTERIE_TEST_PYTHON ${CMAKE_SOURCE_DIR}/build/tools/python/bin/python)
 find_program(COTERIE_PYTHON python3 REQUIRED)

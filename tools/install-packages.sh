@@ -27,7 +27,10 @@ test=(
     umoci openssl procps iproute2 xz-utils zsh fish groff-base systemd systemd-container
 )
 # Earlier releases are built and tested with what they were written for. Superset needs this Python too, and Cassandra 5.0 this Java.
-older=(clang-19 python3-pip python3-redis python3-grpcio python3-protobuf python3-psycopg2 patroni openjdk-17-jre-headless)
+older=(
+    clang-19 python3-pip python3-redis python3-grpcio python3-protobuf python3-psycopg2 python3-selenium python3-cryptography patroni
+    openjdk-17-jre-headless
+)
 typescript=typescript@7.1.2
 tools=$(dirname "$(realpath "$0")")
 source=$(dirname "$tools")

@@ -69,6 +69,7 @@ void AddArchivedStep(const BackedUpKeyspace& keyspace, const ClusterRestoreTimes
 const Json& StateAtGoal(const Json& saved, const ClusterRestoreGoal& goal) {
   const Json& later = saved["archived"];
   const bool in_time = goal.at_ms == 0 || std::cmp_less_equal(later["at_ms"].Int(), goal.at_ms);
+  // NOLINTNEXTLINE(bugprone-return-const-ref-from-parameter): both are parts of the manifest
   return goal.use_archive && !later.IsNull() && in_time ? later : saved;
 }
 

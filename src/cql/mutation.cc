@@ -242,8 +242,9 @@ CqlStatus MutationWriter::ApplyToElement(const Operation& operation, const Conte
   if (!key) return Invalid("Invalid null key or index for column {}", column.name);
   if (column.type.id != TypeId::kList) {
     Element element = ElementOf(column.type, *key, value.value_or(""));
-    row.Set(column, std::move(element.path),
-            value ? Value(std::move(element.value)) : std::nullopt);
+    Value stored;
+    if (value) stored = std::move(element.value);
+    row.Set(column, std::move(element.path), stored);
     return {};
   }
   const Row::List& cells = row.Current(column);

@@ -96,7 +96,7 @@ std::string WrapKeyRing(const KeyRing& ring, const std::string& master_key) {
 
 Result<KeyRing> UnwrapKeyRing(std::string_view bytes, const MasterKeys& masters,
                               std::string_view path) {
-  const auto damaged = Fail(ErrorCode::kCorruptState, fmt::format("{} is damaged.", path));
+  auto damaged = Fail(ErrorCode::kCorruptState, fmt::format("{} is damaged.", path));
   if (bytes.size() < kRingPrefixBytes + 4 || !bytes.starts_with(kRingMagic)) return damaged;
   const std::uint32_t checksum = LoadFixed32(&bytes[bytes.size() - 4]);
   bytes.remove_suffix(4);

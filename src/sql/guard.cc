@@ -9,7 +9,7 @@
 
 // Replaces libstdc++'s handler for _GLIBCXX_ASSERTIONS. The check fails before the bad access, so
 // memory is intact. Outside of Contain it aborts, as the original does.
-// NOLINTNEXTLINE(bugprone-reserved-identifier, readability-identifier-naming)
+// NOLINTNEXTLINE(bugprone-reserved-identifier, bugprone-std-namespace-*, readability-identifier-*)
 void std::__glibcxx_assert_fail(const char* file, int line, const char* function,
                                 const char* condition) noexcept {
   const char* const what = condition != nullptr ? condition : function;

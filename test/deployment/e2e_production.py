@@ -24,6 +24,7 @@ from claims import HERE, claim, main, skip, wait_for
 from demo_cluster import BINARY, run
 from machines import Machines
 from software import fetched
+from support.redis_client import PLAIN
 
 LIBRARIES = {name: BINARY.parent / f"{name}_clients" / "python/lib" for name in ("cql", "file", "kurrent", "mesh")}
 for library in LIBRARIES.values():
@@ -170,7 +171,7 @@ def etcd_client(cluster):
 
 
 def redis_client(cluster):
-    login = {"username": USER, "password": PASSWORD, "ssl": True, "ssl_ca_certs": cluster.ca, "socket_timeout": 120}
+    login = {**PLAIN, "username": USER, "password": PASSWORD, "ssl": True, "ssl_ca_certs": cluster.ca, "socket_timeout": 120}
     sentinel = redis.Sentinel([(HOSTS[1], 6379)], sentinel_kwargs=login, **login)
 
     def discovered():

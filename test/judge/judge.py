@@ -417,7 +417,7 @@ def main():
     demo_cluster.end_after(int(options.seconds) + 900)
     checkers.self_test()
     if psycopg2 is None:
-        demo_cluster.skip("the SQL classes, since python3-psycopg2 is not installed")
+        demo_cluster.skip("the SQL classes, since psycopg2 is not installed")
         options.only = [name for name in options.only if name not in NEED_PSYCOPG]
     totals = {name: {"class": name, "operations": 0, "undecided": 0, "violations": 0} for name in options.only}
     rounds = broken = 0

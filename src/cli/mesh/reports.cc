@@ -69,9 +69,10 @@ struct TrafficCounts {
   /// In milliseconds, interpolated within its bucket.
   Json Quantile(double quantile) const {
     double left = quantile * std::accumulate(latency.begin(), latency.end(), 0.0);
-    for (std::size_t i = 0; i < latency.size() && left > 0; left -= latency[i++]) {
+    for (std::size_t i = 0; i < latency.size() && left > 0; ++i) {
       const double bound = std::chrono::duration<double, std::milli>(Histogram::BoundOf(i)).count();
       if (left <= latency[i]) return bound / 2 * (1 + left / latency[i]);
+      left -= latency[i];
     }
     return {};
   }

@@ -82,6 +82,7 @@ bool IsSortKey(const Expr& e) {
   return e.call.function == &kDeterministicSortKey || e.call.function == &kNondeterministicSortKey;
 }
 
+// NOLINTNEXTLINE(bugprone-return-const-ref-from-parameter): callers pass parts of a tree
 const ExprPtr& WithoutSortKey(const ExprPtr& e) { return IsSortKey(*e) ? e->arguments[0] : e; }
 
 bool IsDeterministicSortKey(const Expr& e) { return e.call.function == &kDeterministicSortKey; }

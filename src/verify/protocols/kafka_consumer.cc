@@ -35,7 +35,7 @@ Task<Result<std::int64_t>> FindKafkaLogEnd(KafkaClient* client, runtime::Address
 /// As a consumer does, it drops markers, aborted records, records before the requested offset, and
 /// a batch that the broker cut short.
 Status DecodeKafkaRecords(const kafka::FetchResponse::PartitionData& fetched, check::Action& poll) {
-  const auto damaged = Fail(ErrorCode::kMalformed, "Fetch returned a damaged batch.");
+  auto damaged = Fail(ErrorCode::kMalformed, "Fetch returned a damaged batch.");
   streams::AbortedBatches aborted;
   if (fetched.aborted_transactions) {
     for (const auto& one : *fetched.aborted_transactions)

@@ -267,7 +267,8 @@ def a_cluster_client_survives_a_master(demo):
     victim = use_shards(demo)[-1]
     logging.getLogger("redis.cluster").disabled = True  # it logs every failed attempt
     addresses = [redis.cluster.ClusterNode(node["address"], 6379) for node in demo.nodes.values()]
-    client = RedisCluster(startup_nodes=addresses, socket_timeout=60)
+    # It keeps its retries, by which it follows redirections and failovers.
+    client = RedisCluster(startup_nodes=addresses, protocol=2, socket_timeout=60, socket_connect_timeout=60)
     for node in demo.nodes:  # as cluster clients do
         claim(connect(demo, node)("FUNCTION", "LOAD", LIBRARY) == b"lib", "each master accepts a library")
     claim("already exists" in connect(demo, "n1")("FUNCTION", "LOAD", LIBRARY + " "), "but no other of its name")

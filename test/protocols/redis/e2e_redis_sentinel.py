@@ -7,7 +7,7 @@ import functools
 from redis.sentinel import Sentinel
 
 from demo_cluster import DemoCluster, claim, main, wait_for
-from support.redis_client import plain_redis
+from support.redis_client import PLAIN, plain_redis
 
 NAME = "mymaster"
 
@@ -38,7 +38,7 @@ def agreed_master(demo, nodes):
 def through_sentinel(demo, first):
     """A client that asks this node first. Its data connection has no timeout, so only the server can make it reconnect."""
     order = sorted(addresses(demo), key=lambda node: node != first)
-    sentinel = Sentinel([(addresses(demo)[node], 6379) for node in order], sentinel_kwargs={"socket_timeout": 60}, socket_timeout=None)
+    sentinel = Sentinel([(addresses(demo)[node], 6379) for node in order], sentinel_kwargs={**PLAIN, "socket_timeout": 60}, **PLAIN)
     return sentinel, sentinel.master_for(NAME, decode_responses=True)
 
 

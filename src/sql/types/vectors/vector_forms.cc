@@ -9,6 +9,7 @@
 #include <cstdlib>
 
 #include "base/coding.h"
+#include "base/status.h"
 #include "sql/types/extensions/methods.h"
 #include "sql/types/reals.h"
 #include "sql/types/vectors/vector_values.h"
