@@ -1,9 +1,5 @@
-// Debian's Abseil includes <ciso646>, about which libstdc++ warns.
-#pragma clang diagnostic push
-#pragma clang diagnostic ignored "-W#warnings"
 #include <grpcpp/generic/generic_stub.h>
 #include <grpcpp/grpcpp.h>
-#pragma clang diagnostic pop
 #include <gtest/gtest.h>
 
 #include <atomic>

@@ -1,11 +1,7 @@
 #pragma once
 
-// Debian's Abseil includes <ciso646>, about which libstdc++ warns.
-#pragma clang diagnostic push
-#pragma clang diagnostic ignored "-W#warnings"
 #include <absl/container/btree_set.h>
 #include <absl/strings/string_view.h>
-#pragma clang diagnostic pop
 
 #include <cstddef>
 #include <cstdint>

@@ -1,10 +1,6 @@
 #pragma once
 
-// Debian's Abseil includes <ciso646>, about which libstdc++ warns.
-#pragma clang diagnostic push
-#pragma clang diagnostic ignored "-W#warnings"
 #include <absl/container/btree_map.h>
-#pragma clang diagnostic pop
 
 #include <cstddef>
 #include <cstdint>
