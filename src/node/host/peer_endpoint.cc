@@ -42,15 +42,15 @@ BufferChain EncodeUnsentReply(std::uint64_t call) {
   return EncodePeerError(
       call, {ErrorCode::kOverloaded, Outcome::kUnknown, "the other node could not send its reply"});
 }
+}  // namespace
 
 /// The slot of every pending call. A reply is in no budget until its caller has it, and connections
 /// are read with priority. Large replies would pile up unless their callers had priority too.
-struct ReplySlot final : runtime::Slot<Result<Buffer>> {
+struct PeerEndpoint::ReplySlot final : runtime::Slot<Result<Buffer>> {
   using Slot::Slot;
   runtime::Runnable* caller = nullptr;
   runtime::PriorityTimer priority;
 };
-}  // namespace
 
 struct PeerEndpoint::PartialReply {
   explicit PartialReply(TransitMemory& memory) : held(memory) {}
@@ -419,7 +419,7 @@ void PeerEndpoint::Resolve(NodeId from, std::uint64_t id, Result<Buffer> result,
     result = std::move(*whole);
   }
   const bool large = result && result->size() > runtime::kSmallAccountBytes;
-  auto& slot = static_cast<ReplySlot&>(*call.slot);
+  ReplySlot& slot = *call.slot;
   slot.Set(std::move(result));
   if (large) slot.priority.Watch(world_.executor(), *slot.caller);
 }

@@ -123,11 +123,12 @@ class PeerEndpoint : public Peers {
     runtime::Scope answers;
   };
   struct PartialReply;
+  struct ReplySlot;
   struct PendingCall {
     NodeId to;
     bool bulk;
     bool unsent;
-    runtime::Slot<Result<Buffer>>* slot;
+    ReplySlot* slot;
     std::shared_ptr<PartialReply> partial{};  // null until a part arrives
   };
   struct IncomingCall {
