@@ -178,3 +178,4 @@ COT_FEATURE(kSqlEffects, 12)  // SQL transactions publish, consume and append, t
 COT_FEATURE(kTopicViews, 12)  // views of a topic; definitions that call functions of schema coterie
 COT_FEATURE(kLogicalReplication, 12)  // publications, replication slots and logical messages
 COT_FEATURE(kSqlVectors, 12)  // the extension vector, with its types and indexes
+COT_FEATURE(kSqlSettingNames, 12)  // roles, databases and functions store the newest settings

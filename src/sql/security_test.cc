@@ -31,6 +31,27 @@ struct SecuredBed : testing::Bed {
   door::FakeAccess users{database().world()};
 };
 
+// An older node would fail to call such a function, and would ignore the setting at a login.
+TEST(StoredSettings, WaitUntilAllNodesKnowTheirNames) {
+  SecuredBed db;
+  ASSERT_EQ(db.Line("CREATE FUNCTION f() RETURNS int LANGUAGE sql AS 'SELECT 1'"), "");
+  for (const std::string owner : {"ALTER ROLE north ", "ALTER ROLE ALL ", "ALTER FUNCTION f() "}) {
+    db.SetVersion(11);
+    for (const char* known : {"SET jit = off", "SET hnsw.ef_search = 80", "RESET wal_level"})
+      EXPECT_EQ(db.Ask(owner + known).error, "") << owner << known;
+    for (const char* added :
+         {"SET WAL_SENDER_TIMEOUT = '5s'", "SET autovacuum_naptime FROM CURRENT",
+          "SET coterie.legacy_grants = off", "SET default_with_oids = off"}) {
+      db.SetVersion(11);
+      EXPECT_EQ(db.Ask(owner + added).state, "0A000") << owner << added;
+      db.SetVersion(12);
+      EXPECT_EQ(db.Ask(owner + added).error, "") << owner << added;
+    }
+  }
+  db.SetVersion(11);
+  EXPECT_EQ(db.Line("SET wal_sender_timeout = '5s'; SHOW wal_sender_timeout"), "5s");
+}
+
 std::string DivideByVisibleRows() {
   SecuredBed db;
   db.Ask("ALTER POLICY own ON note USING (tenant IN (SELECT current_user::text))");

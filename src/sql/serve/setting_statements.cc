@@ -45,10 +45,8 @@ struct SettingChange {
 
 /// The name as pg_settings spells it.
 std::string StoredSettingName(std::string_view written) {
-  const auto all = AllSettings();
-  const auto known = std::ranges::find_if(
-      all, [written](const SettingInfo& one) { return ToLower(one.name) == ToLower(written); });
-  return known == all.end() ? ToLower(written) : std::string(known->name);
+  const SettingInfo* const known = FindSetting(written);
+  return known == nullptr ? ToLower(written) : std::string(known->name);
 }
 
 SqlResult<SettingChange> ReadSettingChange(const SessionState& session,
@@ -69,8 +67,10 @@ SqlResult<SettingChange> ReadSettingChange(const SessionState& session,
       return Refuse("42704", fmt::format("unrecognized configuration parameter \"{}\"", s.name));
     change.value = session.settings.Get(s.name);
   }
+  if (!change.value) return change;
   // On settings of its own, so that nobody's rights are checked: those count at the login.
-  if (change.value) COT_TRY(Settings().Set(change.name, *change.value));
+  COT_TRY(Settings().Set(change.name, *change.value));
+  COT_TRY(CheckMayStoreSetting(session, change.name));
   return change;
 }
 

@@ -35,191 +35,10 @@ constexpr std::pair<std::string_view, std::int64_t> kTimes[] = {
 constexpr std::pair<std::string_view, std::int64_t> kSizes[] = {
     {"TB", 1 << 30}, {"GB", 1 << 20}, {"MB", 1 << 10}, {"kB", 1}};
 
-/// In the order of their names. Most of those that say how PostgreSQL plans and what it may use are
-/// taken and told, and mean nothing here; state/planner_options.h has the others.
-constexpr SettingInfo kSettings[] = {
-    {"DateStyle", "ISO, MDY", Kind::kText, true},
-    {"IntervalStyle", "postgres", Kind::kEnum, true,
-     "postgres,postgres_verbose,sql_standard,iso_8601"},
-    {"TimeZone", "UTC", Kind::kText, true},
-    {"application_name", "", Kind::kText, true},
-    {"array_nulls", "on", Kind::kBool},
-    {"autovacuum_naptime", "1min", Kind::kFixed},
-    {"autovacuum_vacuum_scale_factor", "0.2", Kind::kFixed},
-    {"autovacuum_vacuum_threshold", "50", Kind::kFixed},
-    {"backslash_quote", "safe_encoding", Kind::kEnum, false, "safe_encoding,on,off"},
-    {"block_size", "8192", Kind::kFixed},
-    {"bytea_output", "hex", Kind::kEnum, false, "hex,escape"},
-    {"check_function_bodies", "on", Kind::kBool},
-    {"client_encoding", "UTF8", Kind::kText, true},
-    {"client_min_messages", "notice", Kind::kEnum, false,
-     "debug5,debug4,debug3,debug2,debug1,debug,log,info,notice,warning,error"},
-    {"compute_query_id", "auto", Kind::kFixed},
-    {"constraint_exclusion", "partition", Kind::kEnum, false, "partition,on,off"},
-    {"coterie.as_of", "", Kind::kText},
-    {"coterie.await_delivery", "off", Kind::kBool},
-    {"coterie.backlog_limit", "1GB", Kind::kText},
-    {"coterie.disabled_rules", "", Kind::kText},
-    {"coterie.legacy_grants", "auto", Kind::kEnum, false, "auto,on,off"},
-    {"coterie.max_staleness", "0", Kind::kMilliseconds},
-    {"coterie.slot_retention", "1d", Kind::kMilliseconds},
-    {"coterie.token", "", Kind::kText},
-    {"coterie.xmin_warning", "on", Kind::kBool},
-    {"cpu_index_tuple_cost", "0.005", Kind::kText},
-    {"cpu_operator_cost", "0.0025", Kind::kText},
-    {"cpu_tuple_cost", "0.01", Kind::kText},
-    {"cursor_tuple_fraction", "0.1", Kind::kText},
-    {"data_directory_mode", "0700", Kind::kFixed},
-    {"deadlock_timeout", "1s", Kind::kMilliseconds},
-    {"default_statistics_target", "100", Kind::kInteger},
-    {"default_table_access_method", "heap", Kind::kText},
-    {"default_tablespace", "", Kind::kText},
-    {"default_text_search_config", "pg_catalog.english", Kind::kText},
-    {"default_toast_compression", "pglz", Kind::kEnum, false, "pglz,lz4"},
-    {"default_transaction_deferrable", "off", Kind::kBool},
-    {"default_transaction_isolation", "read committed", Kind::kEnum, false,
-     "serializable,repeatable read,read committed,read uncommitted"},
-    {"default_transaction_read_only", "off", Kind::kBool},
-    {"effective_cache_size", "4GB", Kind::kText},
-    {"effective_io_concurrency", "1", Kind::kInteger},
-    {"enable_async_append", "on", Kind::kBool},
-    {"enable_bitmapscan", "on", Kind::kBool},
-    {"enable_gathermerge", "on", Kind::kBool},
-    {"enable_hashagg", "on", Kind::kBool},
-    {"enable_hashjoin", "on", Kind::kBool},
-    {"enable_incremental_sort", "on", Kind::kBool},
-    {"enable_indexonlyscan", "on", Kind::kBool},
-    {"enable_indexscan", "on", Kind::kBool},
-    {"enable_material", "on", Kind::kBool},
-    {"enable_memoize", "on", Kind::kBool},
-    {"enable_mergejoin", "on", Kind::kBool},
-    {"enable_nestloop", "on", Kind::kBool},
-    {"enable_parallel_append", "on", Kind::kBool},
-    {"enable_parallel_hash", "on", Kind::kBool},
-    {"enable_partition_pruning", "on", Kind::kBool},
-    {"enable_partitionwise_aggregate", "off", Kind::kBool},
-    {"enable_partitionwise_join", "off", Kind::kBool},
-    {"enable_seqscan", "on", Kind::kBool},
-    {"enable_sort", "on", Kind::kBool},
-    {"enable_tidscan", "on", Kind::kBool},
-    {"escape_string_warning", "on", Kind::kBool},
-    {"extra_float_digits", "1", Kind::kInteger},
-    {"force_parallel_mode", "off", Kind::kEnum, false, "off,on,regress"},
-    {"from_collapse_limit", "8", Kind::kInteger},
-    {"geqo", "on", Kind::kBool},
-    {"geqo_threshold", "12", Kind::kInteger},
-    {"gin_fuzzy_search_limit", "0", Kind::kInteger},
-    {"gin_pending_list_limit", "4MB", Kind::kText},
-    {"hash_mem_multiplier", "2", Kind::kText},
-    {"hnsw.ef_search", "40", Kind::kInteger},
-    {"hnsw.iterative_scan", "off", Kind::kEnum, false, "off,relaxed_order,strict_order"},
-    {"hnsw.max_scan_tuples", "20000", Kind::kInteger},
-    {"hnsw.scan_mem_multiplier", "1", Kind::kText},
-    {"idle_in_transaction_session_timeout", "0", Kind::kMilliseconds},
-    {"idle_session_timeout", "0", Kind::kFixed},
-    {"in_hot_standby", "off", Kind::kFixed, true},
-    {"integer_datetimes", "on", Kind::kFixed, true},
-    {"is_superuser", "on", Kind::kFixed, true},
-    {"ivfflat.iterative_scan", "off", Kind::kEnum, false, "off,relaxed_order"},
-    {"ivfflat.max_probes", "32768", Kind::kInteger},
-    {"ivfflat.probes", "1", Kind::kInteger},
-    {"jit", "off", Kind::kBool},
-    {"jit_above_cost", "100000", Kind::kText},
-    {"jit_inline_above_cost", "500000", Kind::kText},
-    {"jit_optimize_above_cost", "500000", Kind::kText},
-    {"join_collapse_limit", "8", Kind::kInteger},
-    {"lc_collate", "C", Kind::kFixed},
-    {"lc_ctype", "C.UTF-8", Kind::kFixed},
-    {"lc_messages", "C", Kind::kText},
-    {"lc_monetary", "C", Kind::kText},
-    {"lc_numeric", "C", Kind::kText},
-    {"lc_time", "C", Kind::kText},
-    {"lock_timeout", "0", Kind::kMilliseconds},
-    {"log_lock_waits", "off", Kind::kFixed},
-    {"log_min_duration_statement", "-1", Kind::kFixed},
-    {"log_statement", "none", Kind::kFixed},
-    {"maintenance_work_mem", "64MB", Kind::kText},
-    {"max_connections", "20000", Kind::kFixed},
-    {"max_function_args", "100", Kind::kFixed},
-    {"max_identifier_length", "63", Kind::kFixed},
-    {"max_index_keys", "32", Kind::kFixed},
-    {"max_parallel_maintenance_workers", "2", Kind::kInteger},
-    {"max_parallel_workers", "8", Kind::kInteger},
-    {"max_parallel_workers_per_gather", "2", Kind::kInteger},
-    {"max_prepared_transactions", "100", Kind::kFixed},
-    {"max_replication_slots", "100", Kind::kFixed},
-    {"max_wal_senders", "100", Kind::kFixed},
-    {"min_parallel_index_scan_size", "512kB", Kind::kText},
-    {"min_parallel_table_scan_size", "8MB", Kind::kText},
-    {"parallel_leader_participation", "on", Kind::kBool},
-    {"parallel_setup_cost", "1000", Kind::kText},
-    {"parallel_tuple_cost", "0.1", Kind::kText},
-    {"password_encryption", "scram-sha-256", Kind::kFixed},
-    {"pg_stat_statements.max", "5000", Kind::kFixed},
-    {"pg_stat_statements.save", "off", Kind::kFixed},
-    {"pg_stat_statements.track", "top", Kind::kEnum, false, "none,top,all"},
-    {"pg_stat_statements.track_planning", "off", Kind::kBool},
-    {"pg_stat_statements.track_utility", "on", Kind::kBool},
-    {"pg_trgm.similarity_threshold", "0.3", Kind::kText},
-    {"pg_trgm.strict_word_similarity_threshold", "0.5", Kind::kText},
-    {"pg_trgm.word_similarity_threshold", "0.6", Kind::kText},
-    {"plan_cache_mode", "auto", Kind::kEnum, false, "auto,force_generic_plan,force_custom_plan"},
-    {"plpgsql.check_asserts", "on", Kind::kBool},
-    {"plpgsql.extra_errors", "none", Kind::kText},
-    {"plpgsql.extra_warnings", "none", Kind::kText},
-    {"plpgsql.print_strict_params", "off", Kind::kBool},
-    {"plpgsql.variable_conflict", "error", Kind::kEnum, false, "error,use_variable,use_column"},
-    {"quote_all_identifiers", "off", Kind::kBool},
-    {"random_page_cost", "4", Kind::kText},
-    {"role", "none", Kind::kText},
-    {"row_security", "on", Kind::kBool},
-    {"search_path", "\"$user\", public", Kind::kText},
-    {"seq_page_cost", "1", Kind::kText},
-    {"server_encoding", "UTF8", Kind::kFixed, true},
-    {"server_version", "15.1", Kind::kFixed, true},
-    {"server_version_num", "150001", Kind::kFixed},
-    {"session_authorization", "postgres", Kind::kText, true},
-    {"session_replication_role", "origin", Kind::kEnum, false, "origin,replica,local"},
-    {"shared_preload_libraries", "pg_stat_statements", Kind::kFixed},
-    {"standard_conforming_strings", "on", Kind::kFixed, true},
-    {"statement_timeout", "0", Kind::kMilliseconds},
-    {"synchronize_seqscans", "on", Kind::kBool},
-    {"synchronous_commit", "on", Kind::kEnum, false, "on,off,local,remote_write,remote_apply"},
-    {"temp_buffers", "8MB", Kind::kText},
-    {"timezone_abbreviations", "Default", Kind::kText},
-    {"track_activities", "on", Kind::kFixed},
-    {"track_activity_query_size", "1kB", Kind::kFixed},
-    {"track_counts", "on", Kind::kFixed},
-    {"track_functions", "none", Kind::kFixed},
-    {"track_io_timing", "off", Kind::kFixed},
-    {"transaction_deferrable", "off", Kind::kBool},
-    {"transaction_isolation", "read committed", Kind::kEnum, false,
-     "serializable,repeatable read,read committed,read uncommitted"},
-    {"transaction_read_only", "off", Kind::kBool},
-    {"wal_level", "logical", Kind::kFixed},
-    {"wal_sender_timeout", "1min", Kind::kMilliseconds},
-    {"work_mem", "256MB", Kind::kText},
-    {"xmloption", "content", Kind::kEnum, false, "content,document"},
-};
-
-/// As in PostgreSQL, pg_settings and SHOW ALL leave these out.
-constexpr SettingInfo kUnlistedSettings[] = {{"default_with_oids", "off", Kind::kBool},
-                                             {"seed", "unavailable", Kind::kText}};
-
 std::string Lower(std::string_view text) {
   std::string out(text);
   for (char& c : out) c = static_cast<char>(std::tolower(static_cast<unsigned char>(c)));
   return out;
-}
-
-const SettingInfo* FindInfo(std::string_view name) {
-  const std::string wanted = Lower(name);
-  for (const SettingInfo& info : kUnlistedSettings) {
-    if (info.name == wanted) return &info;
-  }
-  const auto found =
-      std::ranges::find(kSettings, wanted, [](const SettingInfo& s) { return Lower(s.name); });
-  return found == std::end(kSettings) ? nullptr : &*found;
 }
 
 /// Identifiers with dots between them.
@@ -438,8 +257,6 @@ std::optional<std::string> Normal(const SettingInfo& info, const std::string& va
 
 }  // namespace
 
-std::span<const SettingInfo> AllSettings() { return kSettings; }
-
 std::optional<std::int64_t> Milliseconds(std::string_view text) { return ValueIn(kTimes, text); }
 
 std::optional<std::int64_t> Kilobytes(std::string_view text) { return ValueIn(kSizes, text); }
@@ -450,7 +267,7 @@ std::string_view Settings::ResetValue(const SettingInfo& info) const {
 }
 
 bool Settings::Has(std::string_view name) const {
-  return FindInfo(name) != nullptr || values_.contains(Lower(name));
+  return FindSetting(name) != nullptr || values_.contains(Lower(name));
 }
 
 const std::string& Settings::Get(std::string_view name) const {
@@ -465,15 +282,15 @@ const std::string& Settings::Get(std::string_view name) const {
   // Each statement asks for some, in the way in which they are written here.
   static const std::unordered_map<std::string, Known, Hash, std::equal_to<>> kKnown = [] {
     std::unordered_map<std::string, Known, Hash, std::equal_to<>> by_name;
-    for (const SettingInfo& info : kSettings) {
+    for (const SettingInfo& info : AllSettings()) {
       Known known{.key = Lower(info.name), .initial = std::string(info.initial)};
       const std::string general = "default_" + known.key;
-      if (known.key.starts_with("transaction_") && FindInfo(general) != nullptr)
+      if (known.key.starts_with("transaction_") && FindSetting(general) != nullptr)
         known.general = general;
       by_name[known.key] = known;
       by_name[std::string(info.name)] = std::move(known);
     }
-    for (const SettingInfo& info : kUnlistedSettings)
+    for (const SettingInfo& info : UnlistedSettings())
       by_name[std::string(info.name)].initial = info.initial;
     return by_name;
   }();
@@ -499,7 +316,7 @@ void Settings::RefreshFrequent() const {
 }
 
 SqlStatus Settings::Set(std::string_view name, std::string value, bool local) {
-  const SettingInfo* const info = FindInfo(name);
+  const SettingInfo* const info = FindSetting(name);
   const std::string key = Lower(name);
   // Whoever writes a dot makes a name for an application's own.
   if (info == nullptr && key.find('.') == std::string::npos) {
@@ -568,7 +385,7 @@ SqlStatus Settings::Reset(std::string_view name, bool local) {
   const std::string key = Lower(name);
   const auto initial = initial_.find(key);
   if (initial != initial_.end()) return Set(name, initial->second, local);
-  const SettingInfo* const info = FindInfo(name);
+  const SettingInfo* const info = FindSetting(name);
   if (info == nullptr) return Set(name, "", local);
   // Outside a transaction these follow their default_ settings, and a value would hide those.
   if (key.starts_with("transaction_") && !in_transaction_) return {};
@@ -595,7 +412,7 @@ void Settings::Restore(Saved saved) {
   }
   ++revision_;
   if (reported_.empty()) return;
-  const SettingInfo* const info = FindInfo(saved.key);
+  const SettingInfo* const info = FindSetting(saved.key);
   if (info != nullptr && info->reported) reported_[std::string(info->name)] = Get(saved.key);
 }
 
@@ -634,7 +451,7 @@ void Settings::GoBackTo(const Settings& then) {
 void Settings::Replace(Values now) {
   const Values was = std::exchange(values_, std::move(now));
   ++revision_;
-  for (const SettingInfo& info : kSettings) {
+  for (const SettingInfo& info : AllSettings()) {
     if (!info.reported) continue;
     const std::string key = Lower(info.name);
     const auto old = was.find(key);

@@ -5,26 +5,16 @@
 #include <map>
 #include <memory>
 #include <optional>
-#include <span>
 #include <string>
 #include <string_view>
 #include <utility>
 #include <vector>
 
 #include "sql/error.h"
+#include "sql/state/setting_table.h"
 #include "sql/types/seeded_random.h"
 
 namespace coterie::sql {
-
-/// A setting that there is, as pg_settings tells it.
-struct SettingInfo {
-  std::string_view name;
-  std::string_view initial;
-  enum class Kind : std::uint8_t { kText, kBool, kInteger, kMilliseconds, kEnum, kFixed } kind;
-  bool reported = false;          ///< clients are told when it changes
-  std::string_view choices = {};  ///< of an enum: separated by commas
-};
-std::span<const SettingInfo> AllSettings();
 
 /// A session's settings. What a transaction changes is as before if it ends without effect.
 class Settings {

@@ -1,5 +1,7 @@
 #include "sql/state/stored_settings.h"
 
+#include <fmt/format.h>
+
 #include <algorithm>
 #include <utility>
 #include <vector>
@@ -75,6 +77,16 @@ void ForgetStoredSettings(RoleId role, access::Users* users) {
     erase(record.mutable_comments());
     StoreDatabaseRecord(name, record, users);
   }
+}
+
+SqlStatus CheckMayStoreSetting(const SessionState& session, std::string_view name) {
+  const SettingInfo* const info = FindSetting(name);
+  if (info == nullptr || !info->stored_with ||
+      session.database.host.has_feature(*info->stored_with))
+    return {};
+  return Refuse(
+      "0A000",
+      fmt::format(R"(storing "{}" is not supported before all nodes are upgraded)", info->name));
 }
 
 bool IsAdministratorsSetting(std::string_view name) {

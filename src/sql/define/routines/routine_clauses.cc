@@ -14,6 +14,7 @@
 #include "sql/parse/parser.h"
 #include "sql/state/rights.h"
 #include "sql/state/routine_settings.h"
+#include "sql/state/stored_settings.h"
 #include "sql/types/coercion.h"
 #include "sql/types/extensions/extension.h"
 #include "sql/types/ranges/range_types.h"
@@ -121,10 +122,8 @@ SqlStatus ChangeRoutineSetting(SessionState& session, const PgQuery__VariableSet
   }
   if (set.kind == PG_QUERY__VARIABLE_SET_KIND__VAR_SET_MULTI)
     return Refuse("0A000", fmt::format("SET {} is not supported in a function", set.name));
-  std::string name = set.name;
-  for (const SettingInfo& info : AllSettings()) {
-    if (std::ranges::equal(info.name, name, {}, ::tolower, ::tolower)) name = info.name;
-  }
+  const SettingInfo* const info = FindSetting(set.name);
+  std::string name(info == nullptr ? set.name : info->name);
   const auto known = std::ranges::find(all, name, &catalog::Function::Setting::name);
   if (set.kind != PG_QUERY__VARIABLE_SET_KIND__VAR_SET_VALUE &&
       set.kind != PG_QUERY__VARIABLE_SET_KIND__VAR_SET_CURRENT) {
@@ -136,6 +135,7 @@ SqlStatus ChangeRoutineSetting(SessionState& session, const PgQuery__VariableSet
     COT_ASSIGN(value, ValueOfSet(name, COT_NODES(&set, args)));
   }
   COT_TRY(Settings(session.settings).Set(name, value));
+  COT_TRY(CheckMayStoreSetting(session, name));
   catalog::Function::Setting& setting = known != all.end() ? *known : *all.Add();
   setting.set_name(std::move(name));
   setting.set_value(std::move(value));

@@ -1,0 +1,28 @@
+#pragma once
+
+#include <cstdint>
+#include <optional>
+#include <span>
+#include <string_view>
+
+#include "base/feature.h"
+
+namespace coterie::sql {
+
+/// A known setting, as pg_settings describes it.
+struct SettingInfo {
+  std::string_view name;
+  std::string_view initial;
+  enum class Kind : std::uint8_t { kText, kBool, kInteger, kMilliseconds, kEnum, kFixed } kind;
+  bool reported = false;       ///< clients are told when it changes
+  std::string_view choices{};  ///< of an enum: separated by commas
+  /// What the cluster needs before a role, a database or a function may store the setting.
+  std::optional<Feature> stored_with{};
+};
+std::span<const SettingInfo> AllSettings();
+/// As in PostgreSQL, pg_settings and SHOW ALL leave these out.
+std::span<const SettingInfo> UnlistedSettings();
+/// Searches both lists, ignoring case. Null if there is no such setting.
+const SettingInfo* FindSetting(std::string_view name);
+
+}  // namespace coterie::sql
