@@ -179,3 +179,4 @@ COT_FEATURE(kTopicViews, 12)  // views of a topic; definitions that call functio
 COT_FEATURE(kLogicalReplication, 12)  // publications, replication slots and logical messages
 COT_FEATURE(kSqlVectors, 12)  // the extension vector, with its types and indexes
 COT_FEATURE(kSqlSettingNames, 12)  // roles, databases and functions store the newest settings
+COT_FEATURE(kKafka44Settings, 12)  // the topic settings that Kafka 4.4 added

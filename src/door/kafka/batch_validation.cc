@@ -22,6 +22,18 @@ bool IsTimestampAllowed(std::int64_t time_ms, const streams::Limits& limits, std
   return bound_ms == INT64_MAX || distance_ms <= static_cast<std::uint64_t>(bound_ms);
 }
 
+/// Kafka does not count the varint that holds a record's length.
+bool HasRecordOver(std::string_view plain, std::size_t bytes_max) {
+  if (plain.size() <= bytes_max) return false;
+  streams::RecordReader records(plain);
+  while (const auto record = records.Next()) {
+    const auto last_of_length = std::ranges::find_if(
+        record->bytes, [](char byte) { return static_cast<unsigned char>(byte) < 0x80; });
+    if (std::cmp_greater(record->bytes.end() - last_of_length - 1, bytes_max)) return true;
+  }
+  return false;
+}
+
 BatchVerdict JudgeRecords(std::string_view plain, const streams::BatchHead& head,
                           const streams::RecordSummary& summary, const streams::Limits& limits,
                           std::int64_t now_ms) {
@@ -92,6 +104,10 @@ BatchVerdict ValidateBatch(Buffer& batch, const streams::Limits& limits, std::in
   if (!summary) {
     return unless_corrupt(
         {KafkaError::kInvalidRecord, "The compressed records do not match the batch's header."});
+  }
+  if (head.compressed() && HasRecordOver(plain, limits.decompressed_record_bytes_max)) {
+    return unless_corrupt(
+        {KafkaError::kInvalidRecord, "A record exceeds max.decompressed.message.bytes."});
   }
   const bool recompresses = limits.codec && *limits.codec != head.codec();
   // Some clients, such as Sarama, leave the newest timestamp to the broker.

@@ -31,6 +31,10 @@ constexpr SettingInfo Since10(SettingInfo setting) {
   setting.since = MinVersionOf(Feature::kTopicSettings);
   return setting;
 }
+constexpr SettingInfo OfKafka44(SettingInfo setting) {
+  setting.since = MinVersionOf(Feature::kKafka44Settings);
+  return setting;
+}
 constexpr SettingInfo Obsolete(SettingInfo setting) {
   setting.obsolete = true;
   return Since10(setting);
@@ -53,6 +57,7 @@ constexpr std::array kSettingTable = {
     OfPlacement(Text("confine.to", "", "", "The only data centers that store the stream's records",
                      SettingType::kList)),
     Long("delete.retention.ms", "86400000", -1, "How long a compacted stream keeps a tombstone"),
+    OfKafka44(Flag("errors.deadletterqueue.group.enable", "false")),
     Since10(Long("file.delete.delay.ms", "60000", 0, kNoEffect)),
     Since10(Long("flush.messages", kLongMax, 1, kNoEffect)),
     Since10(Long("flush.ms", kLongMax, 0, kNoEffect)),
@@ -64,6 +69,8 @@ constexpr std::array kSettingTable = {
     Since10(Long("local.retention.ms", "-2", -2, kNoEffect)),
     Since10(Long("max.compaction.lag.ms", kLongMax, 1,
                  "Age at which a record is compacted, whatever the dirty ratio")),
+    OfKafka44(Int("max.decompressed.message.bytes", "2147483639", 1,
+                  "Size of a record in a Kafka producer's compressed batch", INT32_MAX - 8)),
     Int("max.message.bytes", "1048588", 0, "Size of a batch; values over 4000000 act as 4000000"),
     Obsolete(Flag("message.downconversion.enable", "true")),
     Obsolete(Text("message.format.version", "3.0-IV1", "", kNoEffect)),
@@ -92,6 +99,8 @@ constexpr std::array kSettingTable = {
     Long("queue.message.bytes", "1048576", 0, "Size of a message sent to a queue"),
     Long("queue.priorities", "1", 1, "Priority levels, assigned to the partitions in turn", 10),
     Long("queue.wait.ms", "0", 0, "How long a receive waits for records"),
+    OfKafka44(Long("remote.copy.lag.bytes", "-1", -1, kNoEffect)),
+    OfKafka44(Long("remote.copy.lag.ms", "0", -1, kNoEffect)),
     Since10(Flag("remote.log.copy.disable", "false")),
     Since10(Flag("remote.log.delete.on.disable", "false")),
     Since10(Text("remote.storage.enable", "false", "false", "Tiered storage is not supported",

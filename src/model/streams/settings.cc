@@ -203,6 +203,8 @@ Limits LimitsOf(const Settings& settings) {
       .keep_bytes = std::max<std::int64_t>(number("retention.bytes"), -1),
       .batch_bytes_max =
           static_cast<std::size_t>(std::min(number("max.message.bytes"), kBatchBytesMax)),
+      .decompressed_record_bytes_max =
+          static_cast<std::size_t>(number("max.decompressed.message.bytes")),
       .deletes = ValueOf(settings, "cleanup.policy").contains("delete"),
       .compacts = ValueOf(settings, "cleanup.policy").contains("compact"),
       .keep_removals_ms = number("delete.retention.ms"),

@@ -57,7 +57,8 @@ struct Limits {
   std::int64_t keep_ms = 0;     ///< since records came; -1: for ever
   std::int64_t keep_bytes = 0;  ///< of each partition; -1: all
   std::size_t batch_bytes_max = 0;
-  bool deletes = true;                ///< what is older, or more
+  std::size_t decompressed_record_bytes_max = SIZE_MAX;  ///< in a producer's compressed batch
+  bool deletes = true;                                   ///< what is older, or more
   bool compacts = false;              ///< the newest record of each key stays, others go
   std::int64_t keep_removals_ms = 0;  ///< that a key is gone is said for so long
   bool stamps = false;                ///< records have the time at which they come

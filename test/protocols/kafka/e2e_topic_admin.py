@@ -18,7 +18,8 @@ ORDINARY = {
     "min.cleanable.dirty.ratio": "0.01", "min.compaction.lag.ms": "8", "min.insync.replicas": "2", "preallocate": "true",
     "remote.log.copy.disable": "true", "remote.log.delete.on.disable": "true", "remote.storage.enable": "false", "retention.bytes": "13",
     "retention.ms": "-1", "segment.bytes": "52428800", "segment.index.bytes": "1024", "segment.jitter.ms": "14", "segment.ms": "15",
-    "unclean.leader.election.enable": "true"}
+    "unclean.leader.election.enable": "true", "errors.deadletterqueue.group.enable": "true", "max.decompressed.message.bytes": "16",
+    "remote.copy.lag.bytes": "1", "remote.copy.lag.ms": "-1"}
 
 
 def equal(actual, expected, what):
@@ -106,6 +107,15 @@ def records_are_checked_against_the_settings(demo):
             response = produce(demo, "checked", batch([(now, b"k", b""), record], codec))
             equal((response["error_code"], [one["batch_index"] for one in response["record_errors"]]), (error, [1]), f"{record}")
     equal(produce(demo, "checked", batch([(now, b"k", b""), (-1, b"k", None)]))["base_offset"], 0, "nothing of them was stored")
+
+
+def compressed_records_have_a_size_limit(demo):
+    create(demo, "bounded", {"max.decompressed.message.bytes": "207"})
+    # Without a key, a record has seven bytes besides its value and its length.
+    for codec, size, error in [("gzip", 200, "NONE"), ("gzip", 201, "INVALID_RECORD"), ("uncompressed", 201, "NONE")]:
+        response = produce(demo, "bounded", batch([(1, None, b""), (1, None, bytes(size))], codec))
+        equal(response["error_code"], error, f"{size} bytes, {codec}")
+    equal(offsets(demo, "bounded"), [0, 1, 2, 3], "nothing of the refused batch was stored")
 
 
 def offsets_are_found_by_time(demo):
@@ -257,7 +267,7 @@ def a_lost_node_stops_strict_topics_and_is_elected_again(demo):
 
 if __name__ == "__main__":
     main(settings_are_validated_and_shown, batches_are_stored_in_the_topics_codec, records_are_checked_against_the_settings,
-         offsets_are_found_by_time,
+         compressed_records_have_a_size_limit, offsets_are_found_by_time,
          offsets_are_found_by_time_in_a_huge_batch, committed_offsets_are_fetched_by_topic_id,
          transactions_are_listed_described_and_aborted,
          a_wrong_deletion_deletes_nothing, topics_are_found_by_id_and_invalid_names_refused,

@@ -21,7 +21,8 @@ NOW = int(time.time()) // 3600 * HOUR
 # Those that decide what a produce does.
 PRODUCE_SETTINGS = {"compression.type": ["producer", *CODECS], "cleanup.policy": ["delete", "compact", "compact, delete"],
                     "message.timestamp.before.max.ms": [str(24 * HOUR)], "max.message.bytes": ["3000"],
-                    "message.timestamp.type": ["CreateTime", "CreateTime", "LogAppendTime"], "min.insync.replicas": ["1", "3"]}
+                    "message.timestamp.type": ["CreateTime", "CreateTime", "LogAppendTime"], "min.insync.replicas": ["1", "3"],
+                    "max.decompressed.message.bytes": ["207", "208"]}  # the records with 200 bytes have either size, or one more
 VALUES = ["-3", "-2", "-1", "0", "1", "4", "9", "10", "17", "23", " 1048576 ", "2147483648", "9223372036854775808", "0.25", "1.5", "true",
           "False", "x", "compact", "delete , compact", "zstd", "LogAppendTime", "*", "0:1,1:2"]
 # docs/use/kafka.md lists these differences: defaults, and values that Coterie accepts although Kafka 4 does not.
