@@ -167,7 +167,7 @@ coterie_cluster_test(cql_ranges_peer_long protocols/cql/e2e_cql_ranges.py ENVIRO
 coterie_cluster_test(cql_search_peer_long protocols/cql/e2e_cql_search.py ENVIRONMENT PEER=cassandra PACKAGES cql_clients cassandra)
 coterie_cluster_test(cql_views_peer_long protocols/cql/e2e_cql_views.py ENVIRONMENT PEER=cassandra PACKAGES cql_clients cassandra)
 coterie_cluster_test(leaderless_splits_long protocols/cql/e2e_leaderless_splits.py PACKAGES cql_clients)
-coterie_cluster_test(s3_lifecycle_long protocols/files/e2e_s3_lifecycle.py ENVIRONMENT SEED=2 DAYS=40)
+coterie_cluster_test(s3_lifecycle_long protocols/files/e2e_s3_lifecycle.py ENVIRONMENT SEED=2 DAYS=40 PACKAGES file_clients)
 coterie_cluster_test(s3_drawn_long protocols/files/e2e_s3_drawn.py ENVIRONMENT REQUESTS=3000 SEED=2 PACKAGES s3_server)
 coterie_cluster_test(kafka_compaction_peer_long protocols/kafka/kafka_compaction_peer.py PACKAGES kafka_software)
 coterie_cluster_test(kafka_peer_long protocols/kafka/kafka_peer.py PACKAGES kafka_software)
