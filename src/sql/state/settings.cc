@@ -212,13 +212,21 @@ bool IsListOfChecks(std::string_view text) {
          });
 }
 
+/// As in PostgreSQL, an integer setting may be written with a fraction or an exponent.
+std::optional<std::int64_t> RoundedNumber(std::string_view text) {
+  if (const auto whole = Number(text)) return whole;
+  const auto real = RealFromText(text, /*single=*/false);
+  if (!real || !(std::fabs(*real) <= INT32_MAX)) return std::nullopt;
+  return std::llrint(*real);
+}
+
 /// The value as it is kept; empty: it is none for this setting.
 std::optional<std::string> Normal(const SettingInfo& info, const std::string& value) {
   switch (info.kind) {
     case Kind::kBool:
       return Bool(value);
     case Kind::kInteger: {
-      const auto number = Number(value);
+      const auto number = RoundedNumber(value);
       if (info.name == "extra_float_digits" && (number < -15 || number > 3)) return std::nullopt;
       if (info.name == "default_statistics_target" && (number < 1 || number > 10'000))
         return std::nullopt;
