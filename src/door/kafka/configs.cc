@@ -137,7 +137,7 @@ Task<DescribeConfigsResponse> Handle(Call* call, DescribeConfigsRequest request)
       if (!IsWanted(resource, setting.name)) continue;
       const auto set = stream->settings.find(std::string(setting.name));
       const bool is_set = set != stream->settings.end();
-      if (setting.obsolete && !is_set) continue;
+      if (!is_set && !ListsDefaultOf(setting, call->door.options.active_version())) continue;
       answer.configs.push_back(Show(request, setting,
                                     is_set ? set->second : std::string(setting.value),
                                     is_set ? kSetForTopic : kDefault));
@@ -197,6 +197,7 @@ Task<Status> Alter(Call* call, std::int8_t type, std::string name,
   streams::Settings merged = settings;
   merged.merge(streams::Settings(stream->settings));
   COT_CO_TRY(streams::CheckSettings(merged));
+  COT_CO_TRY(streams::CheckSettingsVersion(settings, call->door.options.active_version()));
   const std::string letters = streams::QueueLimitsOf(settings).dead_letters;
   if (!letters.empty() && !call->May(acl::kWriteTopic, letters))
     co_return Fail(ErrorCode::kPermissionDenied);

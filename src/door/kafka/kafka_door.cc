@@ -132,6 +132,7 @@ KafkaDoorOptions OnReactor(KafkaDoorOptions options, const node::Directory& dire
   options.has_administration = [&directory] {
     return HasFeature(directory.map()->active_version, Feature::kKafkaAdministration);
   };
+  options.active_version = [&directory] { return directory.map()->active_version; };
   options.can_start_at_end = [&directory] {
     return HasFeature(directory.map()->active_version, Feature::kQueuesStartAtEnd);
   };

@@ -78,6 +78,8 @@ struct KafkaDoorOptions {
   std::function<bool()> can_start_at_end = [] { return false; };
   /// Whether every node orders pending and committed offsets by their sequences.
   std::function<bool()> sequences_offsets = [] { return true; };
+  /// The cluster's format version, which decides the settings that topics have.
+  std::function<std::uint32_t()> active_version = [] { return UINT32_MAX; };
   /// Changes when the keyspace that counts producer IDs is created again or replaced.
   std::function<std::uint64_t()> catalog_identity = [] { return std::uint64_t{0}; };
   KafkaDoorLimits limits;

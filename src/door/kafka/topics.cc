@@ -52,6 +52,8 @@ Refusal CheckNew(const Call& call, const CreateTopicsRequest::CreatableTopic& to
   for (const auto& config : topic.configs) {
     if (settings) settings = CheckNotEmpty(config.name, config.value);
   }
+  if (settings)
+    settings = streams::CheckSettingsVersion(wanted.settings, call.door.options.active_version());
   if (!settings) return {KafkaError::kInvalidConfig, settings.error().message};
   const std::string letters = streams::QueueLimitsOf(wanted.settings).dead_letters;
   if (!letters.empty() && !call.May(acl::kWriteTopic, letters))
@@ -81,7 +83,7 @@ void Show(const Call& call, const node::StreamInfo& stream,
   for (const streams::SettingInfo& setting : streams::AllSettings()) {
     const auto set = stream.settings.find(std::string(setting.name));
     const bool is_set = set != stream.settings.end();
-    if (setting.obsolete && !is_set) continue;
+    if (!is_set && !ListsDefaultOf(setting, call.door.options.active_version())) continue;
     answer.configs->push_back({std::string(setting.name),
                                is_set ? set->second : std::string(setting.value),
                                /*read_only=*/false, is_set ? kSetForTopic : kDefault,

@@ -1,10 +1,12 @@
 #pragma once
 
 #include <cstddef>
+#include <cstdint>
 #include <optional>
 #include <string_view>
 
 #include "base/status.h"
+#include "model/streams/settings.h"
 
 namespace coterie::door::kafka {
 
@@ -15,6 +17,12 @@ constexpr bool IsTopicName(std::string_view name) {
       "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789._-";
   return !name.empty() && name.size() <= kBytesMax && name != "." && name != ".." &&
          name.find_first_not_of(kLegal) == name.npos;
+}
+
+/// Whether a topic lists `setting` although it is not set. Clients write back what they have read,
+/// so a setting that the cluster's version refuses is left out.
+inline bool ListsDefaultOf(const streams::SettingInfo& setting, std::uint32_t active_version) {
+  return !setting.obsolete && setting.since <= active_version;
 }
 
 /// An empty value restores a setting's default, but in Kafka an empty cleanup.policy keeps all

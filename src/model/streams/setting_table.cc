@@ -70,7 +70,7 @@ constexpr std::array kSettingTable = {
     Since10(Long("max.compaction.lag.ms", kLongMax, 1,
                  "Age at which a record is compacted, whatever the dirty ratio")),
     OfKafka44(Int("max.decompressed.message.bytes", "2147483639", 1,
-                  "Size of a record in a Kafka producer's compressed batch", INT32_MAX - 8)),
+                  "Largest record in a Kafka producer's compressed batch", INT32_MAX - 8)),
     Int("max.message.bytes", "1048588", 0, "Size of a batch; values over 4000000 act as 4000000"),
     Obsolete(Flag("message.downconversion.enable", "true")),
     Obsolete(Text("message.format.version", "3.0-IV1", "", kNoEffect)),

@@ -180,7 +180,13 @@ runtime::Task<Result<StreamInfo>> StreamKeyspaces::Create(StreamInfo wanted, std
   COT_CO_TRY(CheckPartitions(wanted.partitions));
   COT_CO_TRY(streams::CheckSettings(wanted.settings));
   COT_CO_ASSIGN(const ShardId list, co_await ListShard(deadline));
-  COT_CO_TRY(streams::CheckSettingsVersion(wanted.settings, host_.control.map()->active_version));
+  const std::uint32_t version = host_.control.map()->active_version;
+  COT_CO_TRY(streams::CheckSettingsVersion(wanted.settings, version));
+  // What remains of later versions is empty, and an older node would refuse even the name.
+  std::erase_if(wanted.settings, [version](const auto& one) {
+    const streams::SettingInfo* const info = streams::FindSetting(one.first);
+    return info != nullptr && info->since > version;
+  });
   if (Status free = co_await CheckNotReserved(wanted.name, deadline); !free) {
     if (Find(wanted.name) != nullptr) co_return Fail(ErrorCode::kStreamExists, wanted.name);
     co_return std::unexpected(std::move(free.error()));
