@@ -1,5 +1,5 @@
 coterie_library(coterie_backup
-  SOURCES archive.cc background_pause.cc cluster.cc create.cc file_features.cc files.cc frame.cc manifest.cc object_audit.cc past.cc place.cc restore.cc s3_place.cc s3_requests.cc
+  SOURCES archive.cc background_pause.cc cluster.cc create.cc file_features.cc files.cc frame.cc manifest.cc object_audit.cc past.cc place.cc restore.cc s3_place.cc s3_requests.cc source_version.cc
           restore_bucket.cc restore_claim.cc restore_cql_table.cc restore_placement.cc restore_redis.cc restore_sql_table.cc selective_restore.cc sql_table_plan.cc
           main_erasure.cc restore_numbers.cc restore_target.cc staged_keyspace.cc
           cql_records.cc destination.cc past_files.cc past_models.cc retention.cc state_rows.cc stream_archive.cc worker.cc

@@ -11,6 +11,7 @@
 #include "backup/generations.h"
 #include "backup/grace_holds.h"
 #include "backup/redis_packs.h"
+#include "backup/source_version.h"
 #include "backup/stream_archive.h"
 #include "backup/writer.h"
 #include "base/coding.h"
@@ -474,8 +475,9 @@ Status BackupArchive::Keep() {
     if (one->redis_packs) MarkRedisPacks(keyspace->declared);
     if (one->cursor == node::backup::kCursorWithInternal)
       keyspace->declared.Replace("archives_internal", true);
-    if (version_12_)
-      COT_TRY(IndexArchive(backup_.places(), backup_.dir(), manifest, backup_.key(), *keyspace));
+    if (!version_12_) continue;
+    RecordVersionOfKeyspace(MinVersionOf(Feature::kHistoryHolds), keyspace->declared);
+    COT_TRY(IndexArchive(backup_.places(), backup_.dir(), manifest, backup_.key(), *keyspace));
   }
   COT_TRY(WriteManifest(backup_.places(), backup_.dir(), manifest, backup_.key()));
   GraceHolds until_restart(copy_.cluster, "archive");

@@ -6,6 +6,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "backup/source_version.h"
 #include "client/listed.h"
 
 namespace coterie::cli {
@@ -106,7 +107,11 @@ Status CopyCluster(const ClusterChoice& cluster, BackupManifest& manifest) {
   Result<Json> users = AskCluster(cluster, Post("/users", what), kChangePatience);
   if (!users && !IsLeftOut(users.error())) return std::unexpected(std::move(users.error()));
   if (!users) fmt::print(stderr, "Skipped users: {}\n", Describe(users.error()));
-  if (users) manifest.users = std::move(*users);
+  if (users) {
+    COT_ASSIGN(const std::uint32_t version, ActiveVersionOf(cluster));
+    RecordVersionOfUsers(version, *users);
+    manifest.users = std::move(*users);
+  }
 
   COT_ASSIGN(const Json answer, NewestMap(cluster, "/settings", kReadTimeout));
   manifest.settings = Json::Object();
@@ -136,6 +141,7 @@ std::string ClusterText(const BackupManifest& manifest) {
 
 Result<std::string> RestoreUsers(const ClusterChoice& cluster, const BackupManifest& manifest) {
   if (manifest.users.IsNull()) return Fail(ErrorCode::kNotFound, "The backup has no users.");
+  COT_TRY(CheckVersionOfUsers(cluster, manifest.users));
   Json what = Json::Object();
   what.Set("do", "restore").Set("copy", manifest.users["copy"]);
   COT_ASSIGN(const Json done, AskCluster(cluster, Post("/users", what), kChangePatience));

@@ -11,6 +11,7 @@
 #include "backup/copy.h"
 #include "backup/past.h"
 #include "backup/restore_journal.h"
+#include "backup/source_version.h"
 #include "backup/sql_repair.h"
 #include "client/process.h"
 #include "keyspace/staging.h"
@@ -65,6 +66,9 @@ class ClusterRestore {
                   .authentication = journal_.authentication,
                   .supported = journal_.supported};
     }
+    COT_TRY(CheckVersionOfUsers(spec_.cluster, plan_.cluster.users));
+    for (const ClusterRestorePlan::Step& step : plan_.steps)
+      COT_TRY(CheckVersionOfKeyspace(spec_.cluster, step.keyspace->declared));
     COT_TRY(PlanEffects());
     if (plan_.cluster.settings.IsNull())
       plan_.shortfalls.emplace_back("The backup has no settings.");

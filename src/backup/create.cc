@@ -12,6 +12,7 @@
 #include "backup/effects.h"
 #include "backup/files.h"
 #include "backup/restore.h"
+#include "backup/source_version.h"
 #include "base/feature.h"
 #include "client/byte_size.h"
 #include "client/keyspace_view.h"
@@ -206,16 +207,30 @@ void NoteFullReads(const BackupManifest& manifest) {
              Listed(untracked));
 }
 
+/// 0 if the node has not responded.
+std::uint32_t ReportedVersionOf(const NodeView& node) {
+  return node.report ? static_cast<std::uint32_t>(node.report->raw["active_version"].Int()) : 0;
+}
+
 bool AllowsSegments(const NodeView& node) {
-  return node.report &&
-         HasFeature(static_cast<std::uint32_t>(node.report->raw["active_version"].Int()),
-                    Feature::kHistoryHolds);
+  return HasFeature(ReportedVersionOf(node), Feature::kHistoryHolds);
 }
 
 bool AllowsEffects(const NodeView& node) {
-  return node.report &&
-         HasFeature(static_cast<std::uint32_t>(node.report->raw["active_version"].Int()),
-                    Feature::kSqlEffects);
+  return HasFeature(ReportedVersionOf(node), Feature::kSqlEffects);
+}
+
+/// `nodes` are from before the copy, during which the version may have risen.
+Status RecordVersionOfKeyspaces(const ClusterChoice& cluster, const std::vector<NodeView>& nodes,
+                                BackupManifest& manifest) {
+  std::uint32_t version = 0;
+  for (const NodeView& node : nodes) version = std::max(version, ReportedVersionOf(node));
+  if (!IsRecordedVersion(version)) {
+    COT_ASSIGN(version, ActiveVersionOf(cluster));
+  }
+  for (BackedUpKeyspace& keyspace : manifest.keyspaces)
+    RecordVersionOfKeyspace(version, keyspace.declared);
+  return Ok();
 }
 
 /// Tells every node that responds, for its metric of backup age. The backup is complete whether or
@@ -280,6 +295,7 @@ Result<BackupManifest> CreateBackup(const BackupSpec& spec, AdminSession& sessio
              CopyKeyspaces(spec, copy, keyspaces, map["version"].Int(), *backup));
   if (may_have_effects) effects.FindNewUsers();
   COT_TRY(effects.Archive());
+  COT_TRY(RecordVersionOfKeyspaces(spec.cluster, nodes, manifest));
   if (spec.keyspaces.empty()) COT_TRY(CopyCluster(spec.cluster, manifest));
   for (const BackupManifest::Unreadable& keyspace : unreadable) {
     std::erase_if(manifest.unreadable, [&](const auto& one) { return one.name == keyspace.name; });

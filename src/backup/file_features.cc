@@ -5,27 +5,19 @@
 
 #include "backup/object_audit.h"
 #include "backup/selective_restore.h"
+#include "backup/source_version.h"
 #include "base/feature.h"
-#include "client/process.h"
 #include "keyspace/files.h"
-#include "resilience/backoff.h"
 
 namespace coterie::cli {
 
 Result<bool> ClusterHasFeature(const RestoreSpec& spec, Feature feature) {
-  COT_ASSIGN(const Json status,
-             AskCluster(spec.cluster, {.method = "GET", .path = "/status"}, kChangePatience));
-  return HasFeature(static_cast<std::uint32_t>(status["active_version"].Int()), feature);
+  COT_ASSIGN(const std::uint32_t version, ActiveVersionOf(spec.cluster));
+  return HasFeature(version, feature);
 }
 
 Status AwaitClusterFeature(const RestoreSpec& spec, Feature feature, const std::string& reason) {
-  resilience::Backoff backoff(resilience::kPeerRetry);
-  for (const Instant give_up = MonotonicNow() + 5s;; SleepFor(backoff.Next())) {
-    COT_ASSIGN(const bool active, ClusterHasFeature(spec, feature));
-    if (active) return Ok();
-    if (MonotonicNow() < give_up) continue;
-    return Fail(ErrorCode::kUnimplemented, reason + "; upgrade all nodes.");
-  }
+  return AwaitClusterVersion(spec.cluster, MinVersionOf(feature), reason);
 }
 
 Status CheckBucketFeatures(const RestoreSpec& spec, const files::Bucket& bucket) {

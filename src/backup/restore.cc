@@ -22,6 +22,7 @@
 #include "backup/restore_redis.h"
 #include "backup/restore_target.h"
 #include "backup/selective_restore.h"
+#include "backup/source_version.h"
 #include "backup/staged_keyspace.h"
 #include "client/keyspace_view.h"
 #include "client/process.h"
@@ -168,6 +169,7 @@ class KeyspaceRestore {
     if (!found && found.error().code != ErrorCode::kNoKeyspace)
       return std::unexpected(found.error());
     if (found) there_ = std::move(*found);
+    COT_TRY(CheckVersionOfKeyspace(spec_.cluster, from_.declared));
     COT_TRY(CheckFileFeatures(spec_, backup_, from_));
     COT_TRY(CheckRedisPacks(spec_, backup_, from_));
     COT_ASSIGN(confined_to_, CommonDataCenters(backup_, from_));

@@ -11,6 +11,7 @@
 #include <utility>
 
 #include "backup/selective_restore.h"
+#include "backup/source_version.h"
 #include "backup/sql_repair.h"
 #include "backup/sql_table_plan.h"
 #include "base/coding.h"
@@ -315,6 +316,7 @@ Result<std::string> RestoreSqlTable(const RestoreSpec& spec, AdminSession& sessi
                 "The database was saved by `coterie recover`, so its indexes may differ from its "
                 "rows. Restore the whole keyspace, which rebuilds them.");
   }
+  COT_TRY(CheckVersionOfKeyspace(spec.cluster, from.declared));
   COT_ASSIGN(SqlTableRequest request, FindSqlTable(spec, backup, from, name));
   request.identity = session.world().random().Next();
   if (spec.ignore_placement) {
