@@ -12,6 +12,15 @@ namespace {
 constexpr Duration kEpochPatience = 2s;
 constexpr Duration kEpochLook = 5ms;
 constexpr Duration kSplitLook = 25ms;
+
+/// Whether the history has every mutation of `mine` that `theirs` lacks.
+bool HoldsDifference(const leaderless::History& history, ShardId shard, const VersionVector& mine,
+                     const VersionVector& theirs) {
+  return std::ranges::all_of(mine.entries(), [&](const auto& entry) {
+    const auto& [actor, counter] = entry;
+    return counter <= theirs.Get(actor) || history.Holds(shard, actor, theirs.Get(actor));
+  });
+}
 }  // namespace
 
 std::vector<NodeId> LeaderlessReplicas::State::Others(const Slot& slot) const {
@@ -111,7 +120,7 @@ Task<Status> LeaderlessReplicas::State::Refresh(ShardId id, std::string key, std
   COT_CO_ASSIGN(const std::vector<NodeId> agreed, co_await AskQuorum(id, {read}, agree, deadline));
   if (read < 3 || received.empty()) co_return Ok();
   // What one of them had, the others that agreed before it came may lack.
-  for (const NodeId node : agreed) COT_CO_TRY(co_await Give(id, node, received, deadline));
+  for (const NodeId node : agreed) COT_CO_TRY(co_await agree(node));
   co_return Ok();
 }
 
@@ -125,7 +134,8 @@ Task<void> LeaderlessReplicas::State::RefreshFrom(Refreshing* reading, NodeId no
 }
 
 /// Afterwards both have of the object what either had. In most cases the vectors say so: nothing
-/// that one has applied and the other not is about the object.
+/// that one has applied and the other not is about the object. Otherwise they exchange mutations
+/// before cells, because the cells of one object may be only a part of a write to several.
 Task<Status> LeaderlessReplicas::State::Agree(ShardId id, std::string key, NodeId node,
                                               std::vector<KeyCell>* received, Instant deadline) {
   Slot* slot = Find(id);
@@ -138,6 +148,12 @@ Task<Status> LeaderlessReplicas::State::Agree(ShardId id, std::string key, NodeI
   if (!reply) co_return coterie::Fail(ErrorCode::kMalformed, "an answer of an object");
   slot = Find(id);
   if (slot == nullptr) co_return coterie::Fail(ErrorCode::kNotReplica);
+  VersionVector known = reply->applied;
+  if ((reply->large || !reply->cells.empty()) && !slot->tracker.applied().Covers(known)) {
+    COT_CO_TRY(co_await PullDots(id, node, &known));
+    slot = Find(id);
+    if (slot == nullptr) co_return coterie::Fail(ErrorCode::kNotReplica);
+  }
   if (reply->large) {
     auto [first, last] = cells::Store::CellsOf(key);
     co_return co_await Reconcile(id, node, {std::move(first), std::move(last)}, true, nullptr,
@@ -150,7 +166,7 @@ Task<Status> LeaderlessReplicas::State::Agree(ShardId id, std::string key, NodeI
     received->push_back(cell);
   }
   // What this replica had when it asked, and it alone: a reader will be shown it.
-  if (!Touched(*slot, reply->applied, key)) co_return Ok();
+  if (!Touched(*slot, known, key)) co_return Ok();
   COT_CO_ASSIGN(ObjectCells object, CellsOfObject(id, key));
   if (object.large) {
     auto [first, last] = cells::Store::CellsOf(key);
@@ -162,6 +178,15 @@ Task<Status> LeaderlessReplicas::State::Agree(ShardId id, std::string key, NodeI
     return other != theirs.end() && other->second == cell.cell;
   });
   if (object.cells.empty()) co_return Ok();
+  if (const VersionVector& applied = slot->tracker.applied();
+      !known.Covers(applied) && HoldsDifference(history, id, applied, known)) {
+    const bool only_mutations = !slot->unsure && applied.Covers(slot->joined);
+    leaderless::CoverRequest cover{id, slot->epoch, applied};
+    // The cells get the other half of the time, in case that replica cannot take mutations now.
+    const Instant until = deadline - ((deadline - world.Now()) / 2);
+    const Result<std::string> covered = co_await Ask(node, std::move(cover), until);
+    if (covered && only_mutations) co_return Ok();
+  }
   co_return co_await Give(id, node, std::move(object.cells), deadline);
 }
 

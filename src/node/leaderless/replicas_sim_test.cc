@@ -143,6 +143,34 @@ TEST(Leaderless, ReadsAtTwoRepairFirst) {
   EXPECT_EQ(cluster.Get(kC, "ks", "k"), "v");
 }
 
+// The repair of one key brings the whole write, so no replica shows half of it. B has the write,
+// whose origin is cut off, and C gets it as the reader or as the replica that is read.
+TEST(Leaderless, ReadsRepairWholeWrites) {
+  for (const NodeId reader : {kB, kC}) {
+    ReplicaCluster cluster(8, 3);
+    cluster.options.account_interval = 3600s;  // only the read repairs
+    cluster.options.resend_after = 3600s;
+    cluster.AddKeyspace(
+        ReplicaCluster::Promise("ks", 2, 2, Conflict::kLww, Durability::kQuorumFsync, 1),
+        cluster.Nodes());
+    cluster.StartAll();
+    cluster.sim().RunFor(1s);
+    ASSERT_TRUE(cluster.Put(kA, "ks", "warm", "up").has_value());
+    ASSERT_TRUE(cluster.RunUntil([&] { return cluster.Converged("ks"); }));
+    cluster.sim().Cut(cluster.handle(kA), cluster.handle(kC));
+    const auto both = [](cells::Edit& edit) {
+      edit.SetString("x", "1");
+      edit.SetString("y", "1");
+    };
+    ASSERT_TRUE(cluster.Write(kA, "ks", "x", both).has_value());
+    cluster.Isolate(kA);
+    ASSERT_EQ(cluster.Get(kC, "ks", "x"), std::nullopt);
+    ASSERT_TRUE(cluster.Refresh(reader, "ks", "x", 2).has_value());
+    EXPECT_EQ(cluster.Get(kC, "ks", "x"), "1") << reader.value;
+    EXPECT_EQ(cluster.Get(kC, "ks", "y"), "1") << reader.value;
+  }
+}
+
 // Cells that a read joined ahead of their mutations are passed on by the next read, too.
 TEST(Leaderless, ReadsPassOnWhatReadsHaveJoined) {
   ReplicaCluster cluster(8, 3);
