@@ -15,7 +15,8 @@ namespace {
 constexpr const char* kSourceVersion = "source_version";
 
 void RecordSourceVersion(std::uint32_t version, Json& saved) {
-  if (IsRecordedVersion(version)) saved.Replace(kSourceVersion, std::int64_t{version});
+  if (IsRecordedVersion(version) && version > saved[kSourceVersion].Int())
+    saved.Replace(kSourceVersion, std::int64_t{version});
 }
 
 Status CheckSourceVersion(const ClusterChoice& cluster, const Json& saved, std::string_view what) {
