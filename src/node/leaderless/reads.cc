@@ -1,5 +1,6 @@
 #include <algorithm>
 #include <map>
+#include <memory>
 
 #include "node/leaderless/state.h"
 
@@ -12,13 +13,22 @@ namespace {
 constexpr Duration kEpochPatience = 2s;
 constexpr Duration kEpochLook = 5ms;
 constexpr Duration kSplitLook = 25ms;
+constexpr Duration kPullPoll = 1ms;
 
 /// Whether the history has every mutation of `mine` that `theirs` lacks.
 bool HoldsDifference(const leaderless::History& history, ShardId shard, const VersionVector& mine,
                      const VersionVector& theirs) {
   return std::ranges::all_of(mine.entries(), [&](const auto& entry) {
     const auto& [actor, counter] = entry;
-    return counter <= theirs.Get(actor) || history.Holds(shard, actor, theirs.Get(actor));
+    if (counter <= theirs.Get(actor)) return true;
+    if (!history.Holds(shard, actor, theirs.Get(actor))) return false;
+    // The history ends early if the rest came as cells.
+    bool has_last = false;
+    history.Visit(shard, actor, counter - 1, [&](std::uint64_t, std::string_view) {
+      has_last = true;
+      return false;
+    });
+    return has_last;
   });
 }
 }  // namespace
@@ -148,16 +158,10 @@ Task<Status> LeaderlessReplicas::State::Agree(ShardId id, std::string key, NodeI
   if (!reply) co_return coterie::Fail(ErrorCode::kMalformed, "an answer of an object");
   slot = Find(id);
   if (slot == nullptr) co_return coterie::Fail(ErrorCode::kNotReplica);
-  VersionVector known = reply->applied;
-  if ((reply->large || !reply->cells.empty()) && !slot->tracker.applied().Covers(known)) {
-    COT_CO_TRY(co_await PullDots(id, node, &known));
+  if (reply->large || !reply->cells.empty()) {
+    COT_CO_TRY(co_await PullForRead(id, node, reply->applied, deadline));
     slot = Find(id);
     if (slot == nullptr) co_return coterie::Fail(ErrorCode::kNotReplica);
-  }
-  if (reply->large) {
-    auto [first, last] = cells::Store::CellsOf(key);
-    co_return co_await Reconcile(id, node, {std::move(first), std::move(last)}, true, nullptr,
-                                 deadline);
   }
   std::map<std::string_view, std::string_view> theirs;
   for (const KeyCell& cell : reply->cells) {
@@ -166,9 +170,11 @@ Task<Status> LeaderlessReplicas::State::Agree(ShardId id, std::string key, NodeI
     received->push_back(cell);
   }
   // What this replica had when it asked, and it alone: a reader will be shown it.
-  if (!Touched(*slot, known, key)) co_return Ok();
+  const bool touched = Touched(*slot, reply->applied, key);
+  if (!touched && !reply->large) co_return Ok();
   COT_CO_ASSIGN(ObjectCells object, CellsOfObject(id, key));
-  if (object.large) {
+  if (reply->large || object.large) {
+    if (touched) (void)co_await SpreadForRead(id, node, reply->applied, deadline);
     auto [first, last] = cells::Store::CellsOf(key);
     co_return co_await Reconcile(id, node, {std::move(first), std::move(last)}, true, nullptr,
                                  deadline);
@@ -178,16 +184,48 @@ Task<Status> LeaderlessReplicas::State::Agree(ShardId id, std::string key, NodeI
     return other != theirs.end() && other->second == cell.cell;
   });
   if (object.cells.empty()) co_return Ok();
-  if (const VersionVector& applied = slot->tracker.applied();
-      !known.Covers(applied) && HoldsDifference(history, id, applied, known)) {
-    const bool only_mutations = !slot->unsure && applied.Covers(slot->joined);
-    leaderless::CoverRequest cover{id, slot->epoch, applied};
-    // The cells get the other half of the time, in case that replica cannot take mutations now.
-    const Instant until = deadline - ((deadline - world.Now()) / 2);
-    const Result<std::string> covered = co_await Ask(node, std::move(cover), until);
-    if (covered && only_mutations) co_return Ok();
-  }
+  const bool spread = co_await SpreadForRead(id, node, reply->applied, deadline);
+  if (spread) co_return Ok();
   co_return co_await Give(id, node, std::move(object.cells), deadline);
+}
+
+Task<Status> LeaderlessReplicas::State::PullForRead(ShardId id, NodeId node, VersionVector theirs,
+                                                    Instant deadline) {
+  Slot* slot = Find(id);
+  if (slot->tracker.applied().Covers(theirs)) co_return Ok();
+  std::shared_ptr<Slot::ReadPull>& shared = slot->read_pulls[node];
+  if (shared == nullptr) shared = std::make_shared<Slot::ReadPull>();
+  const std::shared_ptr<Slot::ReadPull> pull = shared;
+  // A pull that is already running may have asked before the other replica had `theirs`.
+  const std::uint64_t enough = pull->finished + (pull->running ? 2 : 1);
+  while (pull->running) {
+    if (world.Now() >= deadline) co_return coterie::Fail(ErrorCode::kTimedOut);
+    co_await runtime::Sleep(world.executor(), kPullPoll);
+    slot = Find(id);
+    if (slot == nullptr || pull->finished >= enough || slot->tracker.applied().Covers(theirs))
+      co_return Ok();
+  }
+  pull->running = true;
+  struct Running {  // ends also when the read is cancelled
+    Slot::ReadPull& pull;
+    ~Running() { pull.running = false; }
+  } const running{*pull};
+  COT_CO_TRY(co_await PullDots(id, node, nullptr));
+  ++pull->finished;
+  co_return Ok();
+}
+
+Task<bool> LeaderlessReplicas::State::SpreadForRead(ShardId id, NodeId node, VersionVector theirs,
+                                                    Instant deadline) {
+  const Slot& slot = *Find(id);
+  const VersionVector& mine = slot.tracker.applied();
+  if (theirs.Covers(mine) || !HoldsDifference(history, id, mine, theirs)) co_return false;
+  const bool only_mutations = !slot.unsure && mine.Covers(slot.joined);
+  leaderless::CoverRequest cover{id, slot.epoch, mine};
+  // The cells get the other half of the time, in case that replica cannot take mutations now.
+  const Instant until = deadline - ((deadline - world.Now()) / 2);
+  const Result<std::string> covered = co_await Ask(node, std::move(cover), until);
+  co_return covered&& only_mutations;
 }
 
 Task<Result<std::vector<ShardDigest>>> LeaderlessReplicas::State::Digests(Where where,

@@ -146,7 +146,9 @@ TEST(Leaderless, ReadsAtTwoRepairFirst) {
 // The repair of one key brings the whole write, so no replica shows half of it. B has the write,
 // whose origin is cut off, and C gets it as the reader or as the replica that is read.
 TEST(Leaderless, ReadsRepairWholeWrites) {
-  for (const NodeId reader : {kB, kC}) {
+  const std::string large(300'000, 'v');  // such an object is compared by ranges
+  const std::pair<NodeId, std::string> cases[] = {{kB, "1"}, {kC, "1"}, {kB, large}, {kC, large}};
+  for (const auto& [reader, value] : cases) {
     ReplicaCluster cluster(8, 3);
     cluster.options.account_interval = 3600s;  // only the read repairs
     cluster.options.resend_after = 3600s;
@@ -158,15 +160,15 @@ TEST(Leaderless, ReadsRepairWholeWrites) {
     ASSERT_TRUE(cluster.Put(kA, "ks", "warm", "up").has_value());
     ASSERT_TRUE(cluster.RunUntil([&] { return cluster.Converged("ks"); }));
     cluster.sim().Cut(cluster.handle(kA), cluster.handle(kC));
-    const auto both = [](cells::Edit& edit) {
-      edit.SetString("x", "1");
+    const auto both = [&](cells::Edit& edit) {
+      edit.SetString("x", value);
       edit.SetString("y", "1");
     };
     ASSERT_TRUE(cluster.Write(kA, "ks", "x", both).has_value());
     cluster.Isolate(kA);
     ASSERT_EQ(cluster.Get(kC, "ks", "x"), std::nullopt);
     ASSERT_TRUE(cluster.Refresh(reader, "ks", "x", 2).has_value());
-    EXPECT_EQ(cluster.Get(kC, "ks", "x"), "1") << reader.value;
+    EXPECT_TRUE(cluster.Get(kC, "ks", "x") == value) << reader.value;
     EXPECT_EQ(cluster.Get(kC, "ks", "y"), "1") << reader.value;
   }
 }

@@ -107,6 +107,12 @@ struct Slot {
   bool began_empty = false;  ///< when the journal's replay began
   bool purging = false;      ///< there may be more that can go
   bool repairing = false;
+  /// The reads of all keys share one pull of mutations from a replica.
+  struct ReadPull {
+    bool running = false;
+    std::uint64_t finished = 0;
+  };
+  std::map<NodeId, std::shared_ptr<ReadPull>> read_pulls;
   bool expiring = false;  ///< other replicas are being asked about expired keys
   bool reporting = false;
   bool salvaging = false;
@@ -394,6 +400,11 @@ struct LeaderlessReplicas::State {
   Task<void> RefreshFrom(Refreshing* reading, NodeId node);
   Task<Status> Agree(ShardId id, std::string key, NodeId node,
                      std::vector<leaderless::KeyCell>* received, Instant deadline);
+  /// Gets the mutations of `theirs` from `node`, as far as its history has them.
+  /// Both of these require that the shard is here.
+  Task<Status> PullForRead(ShardId id, NodeId node, VersionVector theirs, Instant deadline);
+  /// Has `node` fetch the mutations beyond `theirs`. True: it then has all that this replica had.
+  Task<bool> SpreadForRead(ShardId id, NodeId node, VersionVector theirs, Instant deadline);
   std::vector<NodeId> Others(const Slot& slot) const;
   using Where = std::map<NodeId, std::vector<ShardId>>;
   Task<Result<std::vector<ShardDigest>>> Digests(Where where, Instant deadline);
