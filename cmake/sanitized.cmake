@@ -7,6 +7,8 @@ set(COTERIE_SANITIZED_LIBRARIES "^coterie_(layer_(core|models|nodes|services|sql
 set(COTERIE_SANITIZED_TESTS "^(net|door|model_redis|cql|sql|txn|node_txn|commit|saga)_")
 set(COTERIE_UNSANITIZED_TESTS "mutants|groups|peer|etcdctl|interop|ordered")  # planted mistakes, other processes, and long runs
 set(COTERIE_UNSANITIZED_CASES "ConnectionTest.OversizedWritesAreRefused:ConnectionTest.UntakenRepliesOfAllAreBounded")  # hundreds of MB
+# It runs one loop up to the step limit, which takes 5 CPU-seconds, and over ten CPU-minutes when instrumented.
+string(APPEND COTERIE_UNSANITIZED_CASES ":TextRules.PatternsWithLookaroundAreBounded")
 
 set(COTERIE_SANITIZER_FLAGS -fsanitize=address,undefined -fno-sanitize-recover=all)
 set(COTERIE_SANITIZED_COMPILE_FLAGS ${COTERIE_SANITIZER_FLAGS} -O0 -g0)
