@@ -34,15 +34,19 @@ Result<std::uint32_t> ActiveVersionOf(const ClusterChoice& cluster) {
   return static_cast<std::uint32_t>(status["active_version"].Int());
 }
 
+Result<bool> ReachesVersion(const ClusterChoice& cluster, std::uint32_t version, Duration limit) {
+  resilience::Backoff backoff(resilience::kPeerRetry);
+  for (const Instant give_up = MonotonicNow() + limit;; SleepFor(backoff.Next())) {
+    COT_ASSIGN(const std::uint32_t active, ActiveVersionOf(cluster));
+    if (active >= version || MonotonicNow() >= give_up) return active >= version;
+  }
+}
+
 Status AwaitClusterVersion(const ClusterChoice& cluster, std::uint32_t version,
                            const std::string& reason) {
-  resilience::Backoff backoff(resilience::kPeerRetry);
-  for (const Instant give_up = MonotonicNow() + 5s;; SleepFor(backoff.Next())) {
-    COT_ASSIGN(const std::uint32_t active, ActiveVersionOf(cluster));
-    if (active >= version) return Ok();
-    if (MonotonicNow() < give_up) continue;
-    return Fail(ErrorCode::kUnimplemented, reason + "; upgrade all nodes.");
-  }
+  COT_ASSIGN(const bool reached, ReachesVersion(cluster, version, 5s));
+  if (reached) return Ok();
+  return Fail(ErrorCode::kUnimplemented, reason + "; upgrade all nodes.");
 }
 
 bool IsRecordedVersion(std::uint32_t version) {

@@ -13,8 +13,9 @@
 namespace coterie::cli {
 
 Result<std::uint32_t> ActiveVersionOf(const ClusterChoice& cluster);
-/// It waits briefly, since the nodes of a new cluster have yet to report their versions.
-/// Errors: kUnimplemented, with `reason`.
+/// It waits for up to `limit`, since the nodes of a new cluster have yet to report their versions.
+Result<bool> ReachesVersion(const ClusterChoice& cluster, std::uint32_t version, Duration limit);
+/// The same for five seconds. Errors: kUnimplemented, with `reason`.
 Status AwaitClusterVersion(const ClusterChoice& cluster, std::uint32_t version,
                            const std::string& reason);
 

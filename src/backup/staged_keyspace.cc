@@ -10,6 +10,7 @@
 
 #include "backup/restore_claim.h"
 #include "backup/restore_target.h"
+#include "backup/source_version.h"
 #include "base/feature.h"
 #include "client/process.h"
 #include "client/replace_keyspace.h"
@@ -17,7 +18,6 @@
 #include "keyspace/redis_database.h"
 #include "keyspace/staging.h"
 #include "keyspace/streams.h"
-#include "resilience/backoff.h"
 #include "runtime/real/real_world.h"
 
 namespace coterie::cli {
@@ -29,16 +29,8 @@ Status DropIfPresent(const ClusterChoice& cluster, const std::string& name) {
   return std::unexpected(dropped.error());
 }
 
-// It waits briefly for a new cluster, whose nodes have yet to report their versions.
 Result<bool> CanStage(const ClusterChoice& cluster) {
-  resilience::Backoff backoff(resilience::kPeerRetry);
-  for (const Instant give_up = MonotonicNow() + 2s;; SleepFor(backoff.Next())) {
-    COT_ASSIGN(const Json status,
-               AskCluster(cluster, {.method = "GET", .path = "/status"}, kChangePatience));
-    const auto version = static_cast<std::uint32_t>(status["active_version"].Int());
-    if (HasFeature(version, Feature::kStagedRestores)) return true;
-    if (MonotonicNow() >= give_up) return false;
-  }
+  return ReachesVersion(cluster, MinVersionOf(Feature::kStagedRestores), 2s);
 }
 
 StagedKeyspace::StagedKeyspace(const RestoreSpec& spec, const BackupCopy& reading,
