@@ -14,7 +14,7 @@ struct SettingInfo {
   std::string_view name;
   std::string_view initial;
   enum class Kind : std::uint8_t { kText, kBool, kInteger, kMilliseconds, kEnum, kFixed } kind;
-  bool reported = false;       ///< clients are told when it changes
+  bool reported = false;       ///< a change is sent to the client
   std::string_view choices{};  ///< of an enum: separated by commas
   /// What the cluster needs before a role, a database or a function may store the setting.
   std::optional<Feature> stored_with{};
