@@ -143,6 +143,29 @@ TEST_F(TwoOfThree, LateReplicasAreGoneAround) {
   second.Acknowledge();
 }
 
+// A replica that may have half of a write does not answer a read that could show it.
+TEST_F(TwoOfThree, HalfWrittenKeysAreReadElsewhere) {
+  StandInLeaderless& second = machine(2).leaderless;
+  StandInLeaderless& third = machine(3).leaderless;
+  // The stand-ins do not replicate, so a reply shows which of them has answered.
+  Client one(world, NodeId(1));
+  Client two(world, NodeId(2));
+  EXPECT_EQ(two.Ask("MSET {k}x 1 {k}y 1"), "+OK");
+  EXPECT_EQ(two.Ask("SADD set member"), ":1");
+  EXPECT_EQ(two.Ask("EXISTS {k}x {k}y"), ":2");
+  second.half_written = "set";
+  EXPECT_EQ(two.Ask("SCARD set"), ":0");
+  EXPECT_EQ(two.Ask("EXISTS {k}x {k}y"), ":2");
+  second.half_written = "{k}y";
+  EXPECT_EQ(two.Ask("STRLEN {k}y"), ":1");
+  EXPECT_EQ(two.Ask("EXISTS {k}x {k}y"), ":0");
+  EXPECT_EQ(one.Ask("EXISTS {k}x {k}y"), ":0");
+  third.half_written = "{k}x";
+  EXPECT_TRUE(two.Ask("EXISTS {k}x {k}y").contains("catching up"));
+  second.half_written.clear();
+  EXPECT_EQ(one.Ask("EXISTS {k}x {k}y"), ":2");
+}
+
 // A second replica would store the value again, as another sibling.
 TEST_F(TwoOfThree, ASlowResolveGoesToOneReplica) {
   Client one(world, NodeId(1));

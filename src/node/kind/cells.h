@@ -4,6 +4,7 @@
 #include <functional>
 #include <memory>
 #include <string>
+#include <string_view>
 #include <vector>
 
 #include "base/status.h"
@@ -77,6 +78,9 @@ class Cells {
   /// Errors (not applied): kTimedOut, kTooFewReplicas, kNotReplica.
   virtual runtime::Task<Status> RefreshForWrite(ShardId shard, std::vector<std::string> keys,
                                                 std::uint32_t read, Instant deadline) = 0;
+  /// False while `key` may hold a part of a write whose other parts have not arrived. That lasts
+  /// until this replica has caught up.
+  virtual bool HasWholeWrites(ShardId /*shard*/, std::string_view /*key*/) { return true; }
   /// Every mutation stamped before this time, by any replica, is applied here.
   virtual clock::HybridTime StableTime(const placement::Shard& shard) const = 0;
   /// In a large cluster, StableTime stands still once it has passed a shard's last mutation. This

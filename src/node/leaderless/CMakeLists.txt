@@ -1,7 +1,7 @@
 coterie_library(coterie_node_leaderless
   SOURCES
-    accounts.cc batch_parts.cc cells_service.cc changes.cc clocks.cc conflicts.cc lane_peers.cc lanes.cc links.cc metrics.cc open.cc
-    partition_statistics.cc placement.cc read_before_write.cc reads.cc receive.cc
+    accounts.cc batch_parts.cc cells_service.cc changes.cc clocks.cc conflicts.cc joined_cells.cc lane_peers.cc lanes.cc links.cc
+    metrics.cc open.cc partition_statistics.cc placement.cc read_before_write.cc reads.cc receive.cc
     recovery.cc removal.cc repair.cc
     replicas.cc salvage.cc scrub.cc sites.cc split_sizes.cc splits.cc table_service.cc upkeep.cc
   DEPS coterie_replication_leaderless coterie_replication_multi_leader coterie_model_cells coterie_model_tables coterie_placement coterie_node_host coterie_node_quota

@@ -15,10 +15,7 @@ namespace {
 constexpr Duration kLook = 5ms;
 constexpr Duration kAckLook = 1ms;
 constexpr Duration kMarkEvery = 1s;
-/// What a replica has said of itself holds for so long; a connection may seem to be there for
-/// longer.
-constexpr std::uint64_t kLatelyMs = 2500;
-constexpr Duration kLostAfter = 3s;  // so all have said it since
+constexpr Duration kLostAfter = 3s;  // every replica has sent an account since
 constexpr std::size_t kScannedAtOnce = 1000;
 constexpr std::size_t kMarksMax = 600;
 /// Nobody's date is further from another's.
@@ -79,9 +76,9 @@ Task<Status> CellChanges::AwaitSeen(const Request* request, Instant deadline) co
     COT_CO_ASSIGN(Slot* const slot, Find(request->shard));
     const Instant now = world.Now();
     const bool has = slot->tracker.applied().Covers(request->seen);
-    if (has && !IsAhead(*slot)) co_return Ok();
+    if (has && !state_.IsAhead(*slot)) co_return Ok();
     state_.Renew(*slot);  // IsNowhere needs recent accounts
-    if (has || !IsNowhere(*slot, request->seen)) {
+    if (has || !state_.IsNowhere(*slot, request->seen)) {
       nowhere.reset();
     } else if (!nowhere) {
       nowhere = now;
@@ -94,30 +91,6 @@ Task<Status> CellChanges::AwaitSeen(const Request* request, Instant deadline) co
     }
     co_await runtime::Sleep(world.executor(), kLook);
   }
-}
-
-/// Cells may be here before their mutations, which are on their way then: by comparisons, or
-/// because a crash has left the engine with more than the journal. What they hold cannot be told:
-/// nobody could say which others have that.
-bool CellChanges::IsAhead(const Slot& slot) const {
-  const bool unsure = slot.unsure && std::ranges::any_of(slot.others, [&](const Remote& remote) {
-                        return !remote.reached && !state_.IsDead(remote.node);
-                      });
-  return unsure || !(slot.tracker.applied().Covers(slot.joined) || IsNowhere(slot, slot.joined));
-}
-
-/// False also while one of the replicas has not said lately what it has.
-bool CellChanges::IsNowhere(const Slot& slot, const VersionVector& seen) const {
-  VersionVector known = slot.tracker.applied();
-  const std::uint64_t now_ms = clock::MiddleMs(state_.Turn());
-  for (const Remote& remote : slot.others) {
-    const auto link = state_.links.find(remote.node);
-    const auto* const account = slot.knowledge.Of(remote.node);
-    if (link == state_.links.end() || !link->second.up || account == nullptr) return false;
-    if (clock::PhysicalMs(account->time) + kLatelyMs < now_ms) return false;
-    known.Join(account->applied);
-  }
-  return !known.Covers(seen);
 }
 
 /// What is told must not go with this machine. Of others' mutations their makers have one, too.

@@ -34,8 +34,6 @@ class CellChanges {
 
   Result<Slot*> Find(ShardId shard) const;
   Task<Status> AwaitSeen(const Request* request, Instant deadline) const;
-  bool IsAhead(const Slot& slot) const;
-  bool IsNowhere(const Slot& slot, const VersionVector& seen) const;
   Task<Status> AwaitSecond(ShardId shard, std::uint64_t own, Instant deadline) const;
   VersionVector StableAt(ShardId shard, std::uint64_t date_ms) const;
   Status TellChanges(const Slot& slot, const Request& request, Reply& reply) const;

@@ -32,7 +32,7 @@ Task<Status> LeaderlessReplicas::State::SyncKeys(ShardId id, const std::vector<s
     if (*exchanged) co_return Ok();
   }
   for (const std::string& key : *keys) {
-    std::vector<leaderless::KeyCell> received;
+    bool received = false;
     COT_CO_TRY(co_await Agree(id, key, node, &received, deadline));
   }
   co_return Ok();

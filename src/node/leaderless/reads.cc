@@ -125,10 +125,10 @@ Task<Result<std::vector<NodeId>>> LeaderlessReplicas::State::AskQuorum(ShardId i
 
 Task<Status> LeaderlessReplicas::State::Refresh(ShardId id, std::string key, std::uint32_t read,
                                                 Instant deadline) {
-  std::vector<KeyCell> received;
+  bool received = false;
   const auto agree = [&](NodeId node) { return Agree(id, key, node, &received, deadline); };
   COT_CO_ASSIGN(const std::vector<NodeId> agreed, co_await AskQuorum(id, {read}, agree, deadline));
-  if (read < 3 || received.empty()) co_return Ok();
+  if (read < 3 || !received) co_return Ok();
   // What one of them had, the others that agreed before it came may lack.
   for (const NodeId node : agreed) COT_CO_TRY(co_await agree(node));
   co_return Ok();
@@ -147,7 +147,7 @@ Task<void> LeaderlessReplicas::State::RefreshFrom(Refreshing* reading, NodeId no
 /// that one has applied and the other not is about the object. Otherwise they exchange mutations
 /// before cells, because the cells of one object may be only a part of a write to several.
 Task<Status> LeaderlessReplicas::State::Agree(ShardId id, std::string key, NodeId node,
-                                              std::vector<KeyCell>* received, Instant deadline) {
+                                              bool* received, Instant deadline) {
   Slot* slot = Find(id);
   if (slot == nullptr) co_return coterie::Fail(ErrorCode::kNotReplica);
   const VersionVector mine = slot->tracker.applied();
@@ -167,7 +167,7 @@ Task<Status> LeaderlessReplicas::State::Agree(ShardId id, std::string key, NodeI
   for (const KeyCell& cell : reply->cells) {
     theirs.emplace(cell.key, cell.cell);
     if (!JoinCell(*slot, cell)) co_return coterie::Fail(ErrorCode::kMalformed, "a cell");
-    received->push_back(cell);
+    *received = true;
   }
   // What this replica had when it asked, and it alone: a reader will be shown it.
   const bool touched = Touched(*slot, reply->applied, key);
@@ -225,7 +225,7 @@ Task<bool> LeaderlessReplicas::State::SpreadForRead(ShardId id, NodeId node, Ver
   // The cells get the other half of the time, in case that replica cannot take mutations now.
   const Instant until = deadline - ((deadline - world.Now()) / 2);
   const Result<std::string> covered = co_await Ask(node, std::move(cover), until);
-  co_return covered&& only_mutations;
+  co_return covered.has_value() && only_mutations;
 }
 
 Task<Result<std::vector<ShardDigest>>> LeaderlessReplicas::State::Digests(Where where,

@@ -217,6 +217,7 @@ Status LeaderlessReplicas::State::NoteJoined(Slot& slot, std::string_view cell) 
   const auto context = StoreOf(slot).ContextOf(cell);
   if (!context) return coterie::Fail(ErrorCode::kMalformed, "a cell");
   if (slot.tracker.applied().Covers(slot.joined)) slot.joined = {};
+  if (!slot.joined.Covers(*context)) slot.joined_at = world.Now();
   slot.joined.Join(*context);
   return Ok();
 }

@@ -417,6 +417,10 @@ Task<Status> LeaderlessReplicas::RefreshForWrite(ShardId shard, std::vector<std:
   return state_->RefreshForWrite(shard, std::move(keys), read, deadline);
 }
 
+bool LeaderlessReplicas::HasWholeWrites(ShardId shard, std::string_view key) {
+  return state_->HasWholeWrites(shard, key);
+}
+
 clock::HybridTime LeaderlessReplicas::StableTime(const placement::Shard& shard) const {
   const Slot* slot = state_->Find(shard.id);
   if (slot == nullptr || !slot->placed) return {};

@@ -120,6 +120,7 @@ class LeaderlessReplicas final : public Kind, public Cells, public SiteCopies {
                                 std::string key, std::uint32_t read, Instant deadline) override;
   runtime::Task<Status> RefreshForWrite(ShardId shard, std::vector<std::string> keys,
                                         std::uint32_t read, Instant deadline) override;
+  bool HasWholeWrites(ShardId shard, std::string_view key) override;
   clock::HybridTime StableTime(const placement::Shard& shard) const override;
   void RenewStableTime(ShardId shard) override;
   bool IsQuiescent(ShardId shard) const override;

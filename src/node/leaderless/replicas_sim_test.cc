@@ -173,6 +173,66 @@ TEST(Leaderless, ReadsRepairWholeWrites) {
   }
 }
 
+// Without the history, a read repairs one key of a write. The replica knows that until it has
+// caught up, although no account has named the write yet.
+TEST(Leaderless, AReplicaKnowsOfHalfAWrite) {
+  ReplicaCluster cluster(8, 3);
+  cluster.options.history_bytes_max = 2048;
+  cluster.AddKeyspace(
+      ReplicaCluster::Promise("ks", 2, 2, Conflict::kLww, Durability::kQuorumFsync, 1),
+      cluster.Nodes());
+  cluster.StartAll();
+  cluster.sim().RunFor(1s);
+  ASSERT_TRUE(cluster.Put(kA, "ks", "warm", "up").has_value());
+  cluster.sim().RunFor(5s);
+  cluster.sim().Cut(cluster.handle(kA), cluster.handle(kC));
+  const auto both = [](cells::Edit& edit) {
+    edit.SetString("x", "1");
+    edit.SetString("y", "1");
+  };
+  ASSERT_TRUE(cluster.Write(kA, "ks", "x", both).has_value());
+  for (int i = 0; i < 8; ++i)
+    ASSERT_TRUE(cluster.Put(kA, "ks", "filler", std::string(1000, 'f')).has_value());
+  ASSERT_TRUE(cluster.Refresh(kC, "ks", "x", 2).has_value());
+  ASSERT_EQ(cluster.Get(kC, "ks", "x"), "1");
+  ASSERT_EQ(cluster.Get(kC, "ks", "y"), std::nullopt);
+  const ShardId shard = cluster.keyspace("ks").ShardOf("x").id;
+  EXPECT_FALSE(cluster.at(kC).HasWholeWrites(shard, "x"));
+  EXPECT_TRUE(cluster.at(kC).HasWholeWrites(shard, "warm"));
+  EXPECT_TRUE(cluster.at(kB).HasWholeWrites(shard, "x"));
+  ASSERT_TRUE(cluster.RunUntil([&] { return cluster.at(kC).HasWholeWrites(shard, "x"); }));
+  EXPECT_EQ(cluster.Get(kC, "ks", "y"), "1");
+}
+
+// The reads of many keys at a replica that is behind fetch its missing mutations once.
+TEST(Leaderless, ReadsShareOnePull) {
+  ReplicaCluster cluster(8, 3);
+  cluster.options.account_interval = 3600s;  // only the reads repair
+  cluster.options.resend_after = 3600s;
+  cluster.AddKeyspace(
+      ReplicaCluster::Promise("ks", 2, 2, Conflict::kLww, Durability::kQuorumFsync, 1),
+      cluster.Nodes());
+  cluster.StartAll();
+  cluster.sim().RunFor(1s);
+  ASSERT_TRUE(cluster.Put(kA, "ks", "warm", "up").has_value());
+  ASSERT_TRUE(cluster.RunUntil([&] { return cluster.Converged("ks"); }));
+  cluster.sim().Cut(cluster.handle(kA), cluster.handle(kC));
+  constexpr int kKeys = 50;
+  for (int i = 0; i < kKeys; ++i)
+    ASSERT_TRUE(cluster.Put(kA, "ks", std::to_string(i), "v").has_value());
+  cluster.Isolate(kA);
+  const std::uint64_t duplicates = cluster.at(kC).stats().duplicates;
+  std::vector<ReplicaCluster::Answer> reads;
+  for (int i = 0; i < kKeys; ++i)
+    reads.push_back(cluster.RefreshLater(kC, "ks", std::to_string(i), 2));
+  for (const ReplicaCluster::Answer& read : reads) {
+    ASSERT_TRUE(cluster.RunUntil([&] { return read->has_value(); }));
+    EXPECT_TRUE(read->value().has_value());
+  }
+  EXPECT_EQ(cluster.at(kC).stats().pulled, kKeys);
+  EXPECT_EQ(cluster.at(kC).stats().duplicates, duplicates);
+}
+
 // Cells that a read joined ahead of their mutations are passed on by the next read, too.
 TEST(Leaderless, ReadsPassOnWhatReadsHaveJoined) {
   ReplicaCluster cluster(8, 3);

@@ -451,6 +451,7 @@ Status ShardSplits::Promote(Slot& parent, const placement::ClusterMap& map) {
     slot.durable = slot.tracker.applied();
     slot.knowledge = parent.knowledge;
     slot.joined = parent.joined;
+    slot.joined_at = parent.joined_at;
     slot.unsure = parent.unsure;
     slot.recovering = parent.recovering;
     slot.parent = id;

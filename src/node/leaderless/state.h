@@ -102,6 +102,7 @@ struct Slot {
   VersionVector stable;
   /// Of the cells that were joined: what the store may have beyond the applied vector.
   VersionVector joined;
+  Instant joined_at{};  ///< when `joined` last grew
   /// Since a restart `joined` is not known, until the others' accounts are covered.
   bool unsure = false;
   bool began_empty = false;  ///< when the journal's replay began
@@ -390,6 +391,13 @@ struct LeaderlessReplicas::State {
   };
   Result<ObjectCells> CellsOfObject(ShardId shard, std::string_view key);
 
+  // -- cells that have arrived before their mutations (joined_cells.cc) --------------------------
+  /// Whether the store may have such cells, and their mutations can still arrive.
+  bool IsAhead(const Slot& slot);
+  /// Whether no replica has applied all of `seen`. False also without recent accounts of all.
+  bool IsNowhere(const Slot& slot, const VersionVector& seen);
+  bool HasWholeWrites(ShardId id, std::string_view key);
+
   // -- reading at R (reads.cc) -------------------------------------------------------------------
   struct Refreshing;
   Task<Status> Refresh(ShardId id, std::string key, std::uint32_t read, Instant deadline);
@@ -398,8 +406,7 @@ struct LeaderlessReplicas::State {
   Task<Result<std::vector<NodeId>>> AskQuorum(ShardId id, leaderless::Quorum quorum,
                                               AgreeWith agree, Instant deadline);
   Task<void> RefreshFrom(Refreshing* reading, NodeId node);
-  Task<Status> Agree(ShardId id, std::string key, NodeId node,
-                     std::vector<leaderless::KeyCell>* received, Instant deadline);
+  Task<Status> Agree(ShardId id, std::string key, NodeId node, bool* received, Instant deadline);
   /// Gets the mutations of `theirs` from `node`, as far as its history has them.
   /// Both of these require that the shard is here.
   Task<Status> PullForRead(ShardId id, NodeId node, VersionVector theirs, Instant deadline);

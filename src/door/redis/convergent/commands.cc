@@ -51,10 +51,6 @@ bool Writes(const Command& command) {
   return (command.flags & kWrite) != 0 || command.id == CommandId::kCoterie;
 }
 
-bool IsOneKey(const Command& command) {
-  return command.first == 1 && command.last == 1 && (command.flags & kMovable) == 0;
-}
-
 std::vector<std::string_view> ViewsOf(const OwnedWords& words) {
   return {words.begin(), words.end()};
 }
@@ -67,12 +63,6 @@ std::string Encoded(const Context& context, const Error& error) {
 
 /// A site's leader reads first, and answers once what it shows is safe.
 bool ReadsFirst(const Context& context) { return keyspace::HasSites(context.keyspace->promise); }
-
-bool SameShard(const Context& context, Words words, const std::vector<std::size_t>& keys) {
-  return std::ranges::all_of(keys, [&](std::size_t key) {
-    return &context.keyspace->ShardOf(words[key]) == &context.keyspace->ShardOf(words[keys[0]]);
-  });
-}
 
 /// Reads the stored objects of the command's keys, for storage::Prefetch.
 void TouchKeys(cells::Store& store, const Context& context, Words words) {
@@ -152,6 +142,17 @@ bool CellCommands::ReadsBeforeWriting(const keyspace::Promise& promise, const Co
   return (command.flags & kOom) == 0 || promise.read <= promise.write;
 }
 
+bool CellCommands::IsOneKey(const Command& command) {
+  return command.first == 1 && command.last == 1 && (command.flags & kMovable) == 0;
+}
+
+bool CellCommands::SameShard(const Context& context, Words words,
+                             const std::vector<std::size_t>& keys) {
+  return std::ranges::all_of(keys, [&](std::size_t key) {
+    return &context.keyspace->ShardOf(words[key]) == &context.keyspace->ShardOf(words[keys[0]]);
+  });
+}
+
 bool CellCommands::AllHere(const Context& context, Words words,
                            const std::vector<std::size_t>& keys) const {
   return std::ranges::all_of(keys, [&](std::size_t key) {
@@ -212,6 +213,7 @@ Step CellCommands::Execute(const Context& context, Words words, std::string& out
     Reply(out, context.protocol).Error(in_time.error());
     return Step::kDone;
   }
+  if (!SeesWholeWrites(context, words)) return Step::kSuspend;
   const CellHandler handler = HandlerOf(context.command->id);
   COT_ASSERT(handler != nullptr);
   CellCall call{context,
@@ -272,6 +274,8 @@ runtime::Task<std::string> CellCommands::ExecuteHere(Context context, OwnedWords
     step = Execute(context, views, out, ticket);
     if (step != Step::kSuspend) break;
     if (!leaderless_.store().failure()) co_return Encoded(context, Damaged(Outcome::kNotApplied));
+    if (!SeesWholeWrites(context, views))
+      co_return co_await ReadElsewhere(context, std::move(words));
     co_await runtime::Sleep(world_.executor(), backoff.Next());
   }
   if (step == Step::kDone) co_return out;

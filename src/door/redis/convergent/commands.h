@@ -50,7 +50,12 @@ class CellCommands final : public Executor {
 
   /// Refuses a forwarded write whose sender may have given up. It is called right before the edit.
   Status CheckInTime(const Context& context) const;
-  /// Runs the handler on this node's replica. kSuspend: the key is being removed in parts.
+  /// False if the command reads several keys or a collection, and could see half of a write here.
+  bool SeesWholeWrites(const Context& context, Words words) const;
+  /// Has another replica answer such a read. It fails if the keys are in several shards.
+  runtime::Task<std::string> ReadElsewhere(Context context, OwnedWords words);
+  /// Runs the handler on this node's replica. kSuspend: the key is being removed in parts, or
+  /// SeesWholeWrites is false.
   Step Execute(const Context& context, Words words, std::string& out, node::WriteTicket& ticket);
   /// The same, and waits for the acknowledgement.
   runtime::Task<std::string> ExecuteHere(Context context, OwnedWords words);
@@ -63,6 +68,8 @@ class CellCommands final : public Executor {
                                  Words words = {});
   /// RunTogether, of writes that read first: one read for each shard, then the edits in order.
   runtime::Task<std::vector<std::string>> WriteTogether(std::vector<Request> requests);
+  static bool IsOneKey(const Command& command);
+  static bool SameShard(const Context& context, Words words, const std::vector<std::size_t>& keys);
   bool AllHere(const Context& context, Words words, const std::vector<std::size_t>& keys) const;
   runtime::Task<Status> Refresh(Context context, std::vector<std::string> keys);
   /// The keys of a command that can be answered here once they are refreshed; nullopt: it cannot.

@@ -263,6 +263,11 @@ runtime::Task<std::string> Forwarder::RunOnShard(placement::Shard shard, Context
   return Ask(std::move(shard), std::move(context), std::move(words), true);
 }
 
+runtime::Task<std::string> Forwarder::RunElsewhere(placement::Shard shard, Context context,
+                                                   OwnedWords words) {
+  return Ask(std::move(shard), std::move(context), std::move(words), false);
+}
+
 runtime::Task<std::string> Forwarder::PassOn(Context context, OwnedWords words) {
   // A client that has waited for long came with an old map.
   const node::View now = router_.directory().Find(context.keyspace->promise.name);

@@ -54,6 +54,9 @@ class Forwarder {
                                             Here here);
   /// Has a replica run the command's part of one shard; the same answers.
   runtime::Task<std::string> RunOnShard(placement::Shard shard, Context context, OwnedWords words);
+  /// Has another replica of `shard` run a command on its keys; the same answers.
+  runtime::Task<std::string> RunElsewhere(placement::Shard shard, Context context,
+                                          OwnedWords words);
   /// Has a replica of the context's shard run the command; the same answers.
   runtime::Task<std::string> PassOn(Context context, OwnedWords words);
   /// Has that replica of the context's shard run the command, once; the same answers.

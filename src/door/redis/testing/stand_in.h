@@ -107,6 +107,7 @@ class StandInLeaderless final : public node::Kind, public node::Cells {
   bool hold = false;            ///< tickets wait for Acknowledge
   bool hold_refreshes = false;  ///< until Acknowledge
   bool hold_removals = false;   ///< of large objects, until RemoveHidden
+  std::string half_written;     ///< a key that has a part of a write
   std::optional<Error> acknowledge_error;
   std::optional<Error> write_error;
   std::optional<clock::HybridTime> stable;  ///< nullopt: everything
@@ -197,6 +198,9 @@ class StandInLeaderless final : public node::Kind, public node::Cells {
     refreshed.insert(refreshed.end(), keys.begin(), keys.end());
     while (hold_refreshes) co_await acknowledged_.Wait();
     co_return Ok();
+  }
+  bool HasWholeWrites(ShardId, std::string_view key) override {
+    return half_written.empty() || key != half_written;
   }
   clock::HybridTime StableTime(const placement::Shard&) const override {
     return stable.value_or(clock::HybridTime(~std::uint64_t{0} >> 1));

@@ -277,13 +277,18 @@ class ReplicaCluster {
     return Write(
         id, name, key, [key, value](cells::Edit& edit) { edit.SetString(key, value); }, patience);
   }
-  Status Refresh(NodeId id, const std::string& name, std::string key, std::uint32_t read,
-                 Duration patience = 2s) {
+  Answer RefreshLater(NodeId id, const std::string& name, std::string key, std::uint32_t read,
+                      Duration patience = 2s) {
     const auto out = std::make_shared<std::optional<Status>>();
     On(id,
        [this, name, key, read, patience, out](LeaderlessReplicas& replicas, runtime::World& world) {
          return RunRefresh(this, &replicas, &world, name, key, read, patience, out);
        });
+    return out;
+  }
+  Status Refresh(NodeId id, const std::string& name, std::string key, std::uint32_t read,
+                 Duration patience = 2s) {
+    const Answer out = RefreshLater(id, name, std::move(key), read, patience);
     EXPECT_TRUE(RunUntil([&] { return out->has_value() || !up(id); }, patience + 10s));
     return *out ? **out : FailUnknown(ErrorCode::kStopped, "the node died");
   }
