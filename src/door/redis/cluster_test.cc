@@ -155,9 +155,11 @@ TEST_F(TwoOfThree, HalfWrittenKeysAreReadElsewhere) {
   EXPECT_EQ(two.Ask("EXISTS {k}x {k}y"), ":2");
   second.half_written = "set";
   EXPECT_EQ(two.Ask("SCARD set"), ":0");
+  EXPECT_EQ(two.Ask("SISMEMBER set member"), ":1");
   EXPECT_EQ(two.Ask("EXISTS {k}x {k}y"), ":2");
   second.half_written = "{k}y";
   EXPECT_EQ(two.Ask("STRLEN {k}y"), ":1");
+  EXPECT_EQ(two.Ask("EXISTS {k}y"), ":1");
   EXPECT_EQ(two.Ask("EXISTS {k}x {k}y"), ":0");
   EXPECT_EQ(one.Ask("EXISTS {k}x {k}y"), ":0");
   third.half_written = "{k}x";

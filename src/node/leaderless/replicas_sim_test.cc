@@ -200,6 +200,18 @@ TEST(Leaderless, AReplicaKnowsOfHalfAWrite) {
   EXPECT_FALSE(cluster.at(kC).HasWholeWrites(shard, "x"));
   EXPECT_TRUE(cluster.at(kC).HasWholeWrites(shard, "warm"));
   EXPECT_TRUE(cluster.at(kB).HasWholeWrites(shard, "x"));
+  // It still knows after a restart, when the journal no longer has the cell.
+  cluster.Isolate(kC);
+  cluster.dead = {kA, kB};
+  cluster.sim().RunFor(120s);
+  cluster.Kill(kC, Death::kProcess);
+  cluster.Start(kC);
+  cluster.sim().RunFor(10s);
+  ASSERT_EQ(cluster.Get(kC, "ks", "y"), std::nullopt);
+  EXPECT_FALSE(cluster.at(kC).HasWholeWrites(shard, "x"));
+  EXPECT_TRUE(cluster.at(kC).HasWholeWrites(shard, "warm"));
+  cluster.dead.clear();
+  cluster.sim().HealAll();
   ASSERT_TRUE(cluster.RunUntil([&] { return cluster.at(kC).HasWholeWrites(shard, "x"); }));
   EXPECT_EQ(cluster.Get(kC, "ks", "y"), "1");
 }
