@@ -50,9 +50,17 @@ def short_scripts():
     return scripts
 
 
-def run_script(script, *arguments):
-    """Each script has its own time limit, after which it stops its nodes."""
-    return subprocess.run([PYTHON, TESTS / script, *arguments], env=ENVIRONMENT, cwd=HOME,
+def environment_for(folders):
+    """The release starts Cassandra 5.0 with the first `java` in PATH, and Java 17 is the latest that it supports."""
+    if "cassandra" not in folders:
+        return ENVIRONMENT
+    java = next(Path("/usr/lib/jvm").glob("java-17-openjdk-*/bin"))
+    return {**ENVIRONMENT, "PATH": f"{java}:{os.environ['PATH']}"}
+
+
+def run_script(script, folders, *arguments):
+    """Each script has its own time limit, after which it stops its nodes. `folders` are the packages that it uses."""
+    return subprocess.run([PYTHON, TESTS / script, *arguments], env=environment_for(folders), cwd=HOME,
                           stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, errors="replace")
 
 
@@ -79,11 +87,12 @@ def main():
     chosen = sys.argv[2:] or [name for name in scripts if name not in excused["left_out"]]
     claim(chosen and {*chosen, *excuses} <= set(scripts), "the chosen and the excused scripts exist", sorted(scripts))
     for folder in sorted({folder for name in chosen for folder in scripts[name]}):
-        done = run_script("redis_software/packages.py", HOME / folder, TESTS / folder)
+        done = run_script("redis_software/packages.py", [folder], HOME / folder, TESTS / folder)
         claim(done.returncode == 0, f"{folder} is installed", done.stdout)
     problems = []
     with ThreadPoolExecutor(AT_ONCE) as pool:
-        for name, done in zip(chosen, pool.map(lambda name: run_script(f"{name}.py", HOME / "coterie"), chosen), strict=True):
+        results = pool.map(lambda name: run_script(f"{name}.py", scripts[name], HOME / "coterie"), chosen)
+        for name, done in zip(chosen, results, strict=True):
             found = problems_of(done, excuses.get(name, {}))
             print(f"FAILED  {name}\n{done.stdout}" if found else f"ok      {name}", flush=True)
             problems += [f"{name}: {problem}" for problem in found]
