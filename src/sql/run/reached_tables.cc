@@ -5,6 +5,7 @@
 #include "sql/state/locks/catalog_change.h"
 #include "sql/state/locks/schema_locks.h"
 #include "sql/state/session_state.h"
+#include "sql/state/work.h"
 
 namespace coterie::sql {
 
