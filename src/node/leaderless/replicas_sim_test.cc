@@ -143,6 +143,16 @@ TEST(Leaderless, ReadsAtTwoRepairFirst) {
   EXPECT_EQ(cluster.Get(kC, "ks", "k"), "v");
 }
 
+/// One `lww` shard at R = W = 2, which has the key "warm".
+void StartQuorumShard(ReplicaCluster& cluster) {
+  cluster.AddKeyspace(
+      ReplicaCluster::Promise("ks", 2, 2, Conflict::kLww, Durability::kQuorumFsync, 1),
+      cluster.Nodes());
+  cluster.StartAll();
+  cluster.sim().RunFor(1s);
+  ASSERT_TRUE(cluster.Put(kA, "ks", "warm", "up").has_value());
+}
+
 // The repair of one key brings the whole write, so no replica shows half of it. B has the write,
 // whose origin is cut off, and C gets it as the reader or as the replica that is read.
 TEST(Leaderless, ReadsRepairWholeWrites) {
@@ -152,12 +162,7 @@ TEST(Leaderless, ReadsRepairWholeWrites) {
     ReplicaCluster cluster(8, 3);
     cluster.options.account_interval = 3600s;  // only the read repairs
     cluster.options.resend_after = 3600s;
-    cluster.AddKeyspace(
-        ReplicaCluster::Promise("ks", 2, 2, Conflict::kLww, Durability::kQuorumFsync, 1),
-        cluster.Nodes());
-    cluster.StartAll();
-    cluster.sim().RunFor(1s);
-    ASSERT_TRUE(cluster.Put(kA, "ks", "warm", "up").has_value());
+    ASSERT_NO_FATAL_FAILURE(StartQuorumShard(cluster));
     ASSERT_TRUE(cluster.RunUntil([&] { return cluster.Converged("ks"); }));
     cluster.sim().Cut(cluster.handle(kA), cluster.handle(kC));
     const auto both = [&](cells::Edit& edit) {
@@ -178,12 +183,7 @@ TEST(Leaderless, ReadsRepairWholeWrites) {
 TEST(Leaderless, AReplicaKnowsOfHalfAWrite) {
   ReplicaCluster cluster(8, 3);
   cluster.options.history_bytes_max = 2048;
-  cluster.AddKeyspace(
-      ReplicaCluster::Promise("ks", 2, 2, Conflict::kLww, Durability::kQuorumFsync, 1),
-      cluster.Nodes());
-  cluster.StartAll();
-  cluster.sim().RunFor(1s);
-  ASSERT_TRUE(cluster.Put(kA, "ks", "warm", "up").has_value());
+  ASSERT_NO_FATAL_FAILURE(StartQuorumShard(cluster));
   cluster.sim().RunFor(5s);
   cluster.sim().Cut(cluster.handle(kA), cluster.handle(kC));
   const auto both = [](cells::Edit& edit) {
@@ -221,12 +221,7 @@ TEST(Leaderless, ReadsShareOnePull) {
   ReplicaCluster cluster(8, 3);
   cluster.options.account_interval = 3600s;  // only the reads repair
   cluster.options.resend_after = 3600s;
-  cluster.AddKeyspace(
-      ReplicaCluster::Promise("ks", 2, 2, Conflict::kLww, Durability::kQuorumFsync, 1),
-      cluster.Nodes());
-  cluster.StartAll();
-  cluster.sim().RunFor(1s);
-  ASSERT_TRUE(cluster.Put(kA, "ks", "warm", "up").has_value());
+  ASSERT_NO_FATAL_FAILURE(StartQuorumShard(cluster));
   ASSERT_TRUE(cluster.RunUntil([&] { return cluster.Converged("ks"); }));
   cluster.sim().Cut(cluster.handle(kA), cluster.handle(kC));
   constexpr int kKeys = 50;
