@@ -53,9 +53,13 @@ def locks_are_exact_up_to_their_limit():
 def a_new_leader_leaves_no_orphan():
     with SqlCluster(stable_leaders=True, table_shards=0) as demo:
         def leader():
-            return demo.coterie("shard", "list", "postgres", "--output", "json").json()["shards"][0].get("leader")
+            shards = demo.coterie("shard", "list", "postgres", "--output", "json").json()["shards"]
+            claim(len(shards) == 1, "one leader has all the locks", shards)
+            return shards[0].get("leader")
 
         rows, admin = BEYOND_EXACT_LOCKS, connect(demo)
+        # The loads make enough requests to split the shard or move its leader. Both hand the locks over, and the kill would miss them.
+        does(demo, "shard", "limit", "postgres", "--split-requests", "0")
         fill(admin, "parent", "id int PRIMARY KEY", "g", rows)
         admin.expect("CREATE TABLE child (parent int REFERENCES parent)", "CREATE TABLE")
         # Two gateways, so that one outlives the leader.
