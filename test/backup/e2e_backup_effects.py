@@ -523,4 +523,4 @@ def a_destination_without_an_archive_is_named():
 
 main(backups_under_load_keep_the_guarantee, faults_after_a_restore_change_nothing, an_archive_keeps_it_at_any_time,
      a_stopped_archiver_has_the_last_commit, scheduled_backups_keep_it, copies_deliver_nothing_again, a_refused_event_displaces_no_other,
-     a_later_shredding_is_not_restored, a_destination_without_an_archive_is_named, seconds=1100 + 200 * (FAULT_ROUNDS - 1))
+     a_later_shredding_is_not_restored, a_destination_without_an_archive_is_named, seconds=900 + 200 * (NODES + FAULT_ROUNDS - 1))
