@@ -125,8 +125,8 @@ Section ObservedInMerge(const Promise& promise, const Quorums& quorums) {
   section.rows.push_back(
       {"writes under way", "one read may return them while a later read on another node does not"});
   section.rows.push_back({"several keys",
-                          "one command's changes within a shard become visible atomically; no "
-                          "order between shards"});
+                          "one command's changes within a shard become visible atomically to reads "
+                          "that name their keys; no order between shards"});
   section.rows.push_back({"concurrent writes", ConcurrentWrites(promise.conflict)});
   if (promise.conflict == Conflict::kLww)
     section.rows.push_back({"conditional commands", ConditionalCommands(promise, quorums)});
