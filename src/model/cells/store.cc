@@ -226,7 +226,7 @@ Status VisitRange(Store::State& state, ShardId id, const std::string& from, cons
   std::string scratch;
   std::string_view rest = from;
   std::string lower = shard->prefix + from;
-  if (GetEscaped(rest, scratch)) {
+  if (GetEscaped(rest, scratch) && (rest.empty() || IsSingleton(static_cast<Kind>(rest.front())))) {
     lower.resize(lower.size() - rest.size());
     lower.push_back('\0');
   }

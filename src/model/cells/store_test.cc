@@ -455,6 +455,23 @@ TEST(Cache, ReadingAnObjectPushesThatAlone) {
   EXPECT_EQ(replica.engine.content().size(), before + 200 + 2);  // and a vector, and a position
 }
 
+// A repair reads a large collection in slices, each of which begins where the last one ended.
+TEST(Cache, VisitingFromAnElementSeeksToIt) {
+  Replica replica(NodeId(1), Policy::kCrdt, {});
+  replica.Do(Ms(1), [](Edit& edit) {
+    for (int i = 1000; i < 3000; ++i) edit.SetAdd("set", std::to_string(i));
+  });
+  replica.WriteBack();
+  const auto [first, last] = Store::CellsOf("set");
+  replica.engine.steps = 0;
+  int cells = 0;
+  const auto count = [&](std::string_view, std::string_view) { return ++cells > 0; };
+  ASSERT_TRUE(replica.store->VisitCells(kShard, first + static_cast<char>(Kind::kMember) + "2990",
+                                        last, count));
+  EXPECT_EQ(cells, 10);
+  EXPECT_LE(replica.engine.steps, 12);
+}
+
 // Records that are not records are damage, and say so.
 TEST(Load, RefusesDamage) {
   for (const std::string& key : {std::string("j"), SpaceKey('s', kShard), SpaceKey('v', kShard),
