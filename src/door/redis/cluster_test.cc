@@ -5,6 +5,7 @@
 #include <map>
 #include <set>
 
+#include "base/feature.h"
 #include "base/random.h"
 #include "door/common/testing/fake_node.h"
 #include "door/redis/cluster_subscribers.h"
@@ -166,6 +167,23 @@ TEST_F(TwoOfThree, HalfWrittenKeysAreReadElsewhere) {
   EXPECT_TRUE(two.Ask("EXISTS {k}x {k}y").contains("catching up"));
   second.half_written.clear();
   EXPECT_EQ(one.Ask("EXISTS {k}x {k}y"), ":2");
+}
+
+TEST_F(TwoOfThree, AReadThatIsPassedOnSeesTheWritesOfItsConnection) {
+  auto map = std::make_shared<placement::ClusterMap>(*control.map());
+  ++map->version;
+  map->active_version = MinVersionOf(Feature::kSessions);
+  for (const auto& each : machines) each->control.Set(map);
+  StandInLeaderless& second = machine(2).leaderless;
+  Client two(world, NodeId(2));
+  EXPECT_EQ(two.Ask("COTERIE READ 1"), "+OK");
+  EXPECT_EQ(two.Ask("COTERIE WRITE 1"), "+OK");
+  EXPECT_EQ(two.Ask("SADD set member"), ":1");
+  second.half_written = "set";
+  EXPECT_EQ(two.Ask("SCARD set"), "(none)");
+  machine(3).leaderless.Merge(second, map->Find("crdt")->ShardOf("set").id);
+  two.Run(100ms);
+  EXPECT_EQ(two.Take(), ":1");
 }
 
 // A second replica would store the value again, as another sibling.

@@ -27,6 +27,7 @@ struct Shard {
   VersionVector applied;
   VersionVector written;       ///< what the engine has of `applied`
   VersionVector applied_then;  ///< when the sweep that writes back began
+  KeysAhead ahead;             ///< of `applied`, when it was loaded
   std::size_t sweeping = 0;    ///< the first so many of `dirty` belong to it
   std::size_t in_order = 0;    ///< the last so many of those descend by key
   ObjectTable objects;

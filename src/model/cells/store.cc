@@ -1,5 +1,7 @@
 #include "model/cells/store.h"
 
+#include <utility>
+
 #include "base/assert.h"
 #include "base/prefix_end.h"
 #include "model/cells/state.h"
@@ -27,6 +29,11 @@ void Store::RaiseApplied(ShardId id, const VersionVector& to) {
   Shard* shard = state_->FindShard(id);
   COT_ASSERT(shard != nullptr);
   shard->applied.Join(to);
+}
+
+KeysAhead Store::TakeKeysAhead(ShardId id) {
+  Shard* shard = state_->FindShard(id);
+  return shard != nullptr ? std::exchange(shard->ahead, {}) : KeysAhead();
 }
 
 std::optional<VersionVector> Store::ContextOf(std::string_view cell) const {

@@ -15,6 +15,7 @@
 #include "base/status.h"
 #include "crdt/cell.h"
 #include "keyspace/promise.h"
+#include "model/cells/keys_ahead.h"
 #include "replication/leaderless/mutation.h"
 #include "replication/leaderless/shard_store.h"
 #include "runtime/cache_policy.h"
@@ -110,6 +111,8 @@ class Store final : public leaderless::ShardStore {
   Status Apply(const MutationView& mutation) override;
   const VersionVector& Applied(ShardId shard) const override;
   void RaiseApplied(ShardId shard, const VersionVector& to) override;
+  /// What Load found beyond the applied vector. Only the first call returns it.
+  KeysAhead TakeKeysAhead(ShardId shard);
   /// Forgets tombstones that `stable` covers, after looking at up to `cells_max`; true: this pass
   /// has not seen all yet. `stable` must be causally stable (crdt/README): the minimum of all
   /// replicas' applied vectors, once this replica has applied each one's own mutations up to there.

@@ -472,6 +472,19 @@ TEST(Cache, VisitingFromAnElementSeeksToIt) {
   EXPECT_LE(replica.engine.steps, 12);
 }
 
+TEST(KeysAhead, NamesEveryKeyOnceItIsFull) {
+  VersionVector context;
+  context.Include({clock::MakeActor(NodeId(1), 1), 1});
+  KeysAhead ahead;
+  ahead.Add("first", context);
+  EXPECT_TRUE(ahead.MayContain("first", {}));
+  EXPECT_FALSE(ahead.MayContain("other", {}));
+  ahead.Add(std::string(KeysAhead::kBytesMax, 'k'), context);
+  EXPECT_TRUE(ahead.MayContain("first", {}));
+  EXPECT_TRUE(ahead.MayContain("other", {}));
+  EXPECT_FALSE(ahead.MayContain("first", context));
+}
+
 // Records that are not records are damage, and say so.
 TEST(Load, RefusesDamage) {
   for (const std::string& key : {std::string("j"), SpaceKey('s', kShard), SpaceKey('v', kShard),

@@ -2,6 +2,7 @@
 #include <cstdint>
 #include <functional>
 #include <span>
+#include <utility>
 
 #include "base/assert.h"
 #include "base/coding.h"
@@ -185,6 +186,7 @@ Status Store::State::ScanShard(Shard& shard) {
     if (rest.front() != '\0') {
       const auto cell = crdt::Decode(at->value());
       if (!cell) return Corrupt("an element");
+      if (!shard.applied.Covers(cell->context)) shard.ahead.Add(*key, cell->context);
       if (!IsLive(shard.policy, static_cast<Kind>(rest.front()), *cell)) {
         shard.tombstones.emplace(cell_key);
       }
@@ -201,7 +203,10 @@ Status Store::State::ScanShard(Shard& shard) {
     }
     for (const Kind kind : {Kind::kRegister, Kind::kCounter, Kind::kExpiry, Kind::kHll}) {
       const Place place{.object = &object, .kind = kind, .element = {}};
-      if (place.exists() && !place.live()) shard.tombstones.insert(place.cell_key());
+      if (!place.exists()) continue;
+      const VersionVector& context = std::as_const(object).singleton(kind).context;
+      if (!shard.applied.Covers(context)) shard.ahead.Add(*key, context);
+      if (!place.live()) shard.tombstones.insert(place.cell_key());
     }
   }
   return at->status();

@@ -159,7 +159,10 @@ void LeaderlessReplicas::State::Settle(Slot& slot) {
     remote.reached = true;
   }
   if (slot.settling && HasSettled(slot)) slot.settling = false;
-  if (std::ranges::all_of(slot.others, &Remote::reached)) slot.unsure = false;
+  if (slot.unsure && std::ranges::all_of(slot.others, &Remote::reached)) {
+    slot.unsure = false;
+    slot.loaded = {};
+  }
   slot.stable = slot.knowledge.Stable(slot.durable);
   history.Trim(slot.id, slot.stable);
 }

@@ -45,19 +45,15 @@ bool LeaderlessReplicas::State::HasWholeWrites(ShardId id, std::string_view key)
   // A site's leader does not serve at all while it is ahead.
   if (slot == nullptr || slot->site) return true;
   const VersionVector& applied = slot->tracker.applied();
-  const bool known_ahead = !applied.Covers(slot->joined) && IsAhead(*slot);
-  // After a restart, only the cells themselves say whether they are ahead.
-  if (!known_ahead && !slot->unsure) return true;
-  if (known_ahead) Renew(*slot);  // IsNowhere needs recent accounts
+  const bool joined_ahead = !applied.Covers(slot->joined) && IsAhead(*slot);
+  const bool loaded_ahead = slot->unsure && slot->loaded.MayContain(key, applied);
+  if (!joined_ahead && !loaded_ahead) return true;
+  if (joined_ahead) Renew(*slot);  // IsNowhere needs recent accounts
   bool whole = true;
   std::size_t examined = 0;
   const auto examine = [&](std::string_view, std::string_view cell) {
-    if (++examined > kExaminedCellsMax) {
-      whole = !known_ahead;
-      return false;
-    }
     const auto context = store.ContextOf(cell);
-    whole = context && applied.Covers(*context);
+    whole = ++examined <= kExaminedCellsMax && context && applied.Covers(*context);
     return whole;
   };
   auto [first, last] = cells::Store::CellsOf(key);

@@ -59,6 +59,7 @@ Task<Status> LeaderlessReplicas::State::Open() {
   for (auto& [id, slot] : slots) {
     slot->tracker.RaiseTo(StoreOf(*slot).Applied(id));
     slot->began_empty = StoreOf(*slot).Applied(id).empty();
+    slot->loaded = store.TakeKeysAhead(id);
   }
   COT_CO_TRY(host.journal.Replay(store.journal_position(),
                                  [this](std::string_view bytes) { return Replay(bytes); }));

@@ -183,6 +183,7 @@ TEST(Leaderless, ReadsRepairWholeWrites) {
 TEST(Leaderless, AReplicaKnowsOfHalfAWrite) {
   ReplicaCluster cluster(8, 3);
   cluster.options.history_bytes_max = 2048;
+  cluster.options.journal_bytes_max = 1;  // so that a restart does not replay the joined cells
   ASSERT_NO_FATAL_FAILURE(StartQuorumShard(cluster));
   cluster.sim().RunFor(5s);
   cluster.sim().Cut(cluster.handle(kA), cluster.handle(kC));
@@ -214,6 +215,63 @@ TEST(Leaderless, AReplicaKnowsOfHalfAWrite) {
   cluster.sim().HealAll();
   ASSERT_TRUE(cluster.RunUntil([&] { return cluster.at(kC).HasWholeWrites(shard, "x"); }));
   EXPECT_EQ(cluster.Get(kC, "ks", "y"), "1");
+}
+
+// The cell that is ahead lies beyond those that a read examines.
+TEST(Leaderless, ARestartedReplicaFindsHalfAWriteInALargeCollection) {
+  ReplicaCluster cluster(8, 3);
+  cluster.options.history_bytes_max = 2048;
+  cluster.options.journal_bytes_max = 1;  // so that a restart does not replay the joined cells
+  ASSERT_NO_FATAL_FAILURE(StartQuorumShard(cluster));
+  const auto fill = [](cells::Edit& edit) {
+    for (const char* const key : {"partial", "whole"})
+      for (int i = 0; i < 2500; ++i) edit.SetAdd(key, std::to_string(i));
+  };
+  ASSERT_TRUE(cluster.Write(kA, "ks", "partial", fill).has_value());
+  ASSERT_TRUE(cluster.RunUntil([&] { return cluster.Converged("ks"); }));
+  cluster.sim().RunFor(5s);
+  cluster.sim().Cut(cluster.handle(kA), cluster.handle(kC));
+  const auto both = [](cells::Edit& edit) {
+    edit.SetAdd("partial", "the last member");
+    edit.SetString("y", "1");
+  };
+  ASSERT_TRUE(cluster.Write(kA, "ks", "partial", both).has_value());
+  for (int i = 0; i < 8; ++i)
+    ASSERT_TRUE(cluster.Put(kA, "ks", "filler", std::string(1000, 'f')).has_value());
+  ASSERT_TRUE(cluster.Refresh(kC, "ks", "partial", 2).has_value());
+  cluster.Isolate(kC);
+  cluster.dead = {kA, kB};
+  cluster.sim().RunFor(120s);
+  cluster.Kill(kC, Death::kProcess);
+  cluster.Start(kC);
+  cluster.sim().RunFor(10s);
+  const ShardId shard = cluster.keyspace("ks").ShardOf("partial").id;
+  ASSERT_EQ(cluster.at(kC).store().Size(shard, "partial", cells::ObjectType::kSet), 2501u);
+  ASSERT_EQ(cluster.Get(kC, "ks", "y"), std::nullopt);
+  EXPECT_FALSE(cluster.at(kC).HasWholeWrites(shard, "partial"));
+  EXPECT_TRUE(cluster.at(kC).HasWholeWrites(shard, "whole"));
+  cluster.dead.clear();
+  cluster.sim().HealAll();
+  ASSERT_TRUE(cluster.RunUntil([&] { return cluster.at(kC).HasWholeWrites(shard, "partial"); }));
+  EXPECT_EQ(cluster.Get(kC, "ks", "y"), "1");
+}
+
+TEST(Leaderless, ARestartedReplicaWithWholeWritesServesLargeCollectionsAlone) {
+  ReplicaCluster cluster(8, 3);
+  cluster.options.journal_bytes_max = 1;
+  ASSERT_NO_FATAL_FAILURE(StartQuorumShard(cluster));
+  const ShardId shard = cluster.keyspace("ks").ShardOf("set").id;
+  const auto fill = [](cells::Edit& edit) {
+    for (int i = 0; i < 2500; ++i) edit.SetAdd("set", std::to_string(i));
+  };
+  ASSERT_TRUE(cluster.Write(kA, "ks", "set", fill).has_value());
+  cluster.sim().RunFor(5s);
+  cluster.Isolate(kC);
+  cluster.Kill(kC, Death::kProcess);
+  cluster.Start(kC);
+  cluster.sim().RunFor(10s);
+  ASSERT_EQ(cluster.at(kC).store().Size(shard, "set", cells::ObjectType::kSet), 2500u);
+  EXPECT_TRUE(cluster.at(kC).HasWholeWrites(shard, "set"));
 }
 
 // The reads of many keys at a replica that is behind fetch its missing mutations once.

@@ -453,6 +453,7 @@ Status ShardSplits::Promote(Slot& parent, const placement::ClusterMap& map) {
     slot.joined = parent.joined;
     slot.joined_at = parent.joined_at;
     slot.unsure = parent.unsure;
+    slot.loaded = parent.loaded;
     slot.recovering = parent.recovering;
     slot.parent = id;
     slot.split_at = state_.world.Now();

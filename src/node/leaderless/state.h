@@ -105,6 +105,8 @@ struct Slot {
   Instant joined_at{};  ///< when `joined` last grew
   /// Since a restart `joined` is not known, until the others' accounts are covered.
   bool unsure = false;
+  /// Stands in for `joined` meanwhile. It may name mutations that a crash has lost everywhere.
+  cells::KeysAhead loaded;
   bool began_empty = false;  ///< when the journal's replay began
   bool purging = false;      ///< there may be more that can go
   bool repairing = false;

@@ -40,15 +40,21 @@ bool CellCommands::SeesWholeWrites(const Context& context, Words words) const {
 runtime::Task<std::string> CellCommands::ReadElsewhere(Context context, OwnedWords words) {
   const std::vector<std::string_view> views(words.begin(), words.end());
   const std::vector<std::size_t> keys = *KeyPositions(*context.command, views);
+  Error behind{ErrorCode::kNotReplica, Outcome::kNotApplied,
+               "this replica is catching up on a write that may affect these keys"};
   if (!context.forwarded && SameShard(context, views, keys)) {
     placement::Shard shard = context.keyspace->ShardOf(views[keys.front()]);
     // The connection may have written or read whatever this replica has.
     if (context.session != nullptr)
       context.session->seen[shard.id].Join(leaderless_.store().Applied(shard.id));
-    co_return co_await forwarder_.RunElsewhere(std::move(shard), context, std::move(words));
+    std::string reply =
+        co_await forwarder_.RunElsewhere(std::move(shard), context, std::move(words));
+    if (!reply.starts_with('-') || !reply.contains(CodeText(ErrorCode::kTooFewReplicas)))
+      co_return reply;
+    // The hint of this code suggests a smaller R, which would not help.
+    behind.code = ErrorCode::kTooFewReplicas;
+    behind.message += ", so the read needs another replica even at R = 1";
   }
-  const Error behind{ErrorCode::kNotReplica, Outcome::kNotApplied,
-                     "this replica is catching up on a write to these keys"};
   if (context.forwarding != nullptr) context.forwarding->refusal = behind;
   std::string out;
   Reply(out, context.protocol).Error(behind);
