@@ -21,6 +21,7 @@ THREAD_TESTS = {
     "sagas": ["orders"],
 }
 THREAD_PACKAGES = ["test/protocols/cql/cql_clients", "test/kafka_clients", "test/kurrent_clients"]
+THREAD_SUPPRESSIONS = Path(__file__).resolve().with_name("tsan_suppressions.txt")
 
 
 def address_catalog(build: Path, jobs: int, seeds: int) -> Catalog:
@@ -39,5 +40,6 @@ def thread_catalog(build: Path, jobs: int) -> Catalog:
         command = ["test/run", "packages", f"{build}/{folder.name}", str(folder)]
         fixtures.append(Test(f"{folder.name}_packages", command, labels={"packages"}))
     tests = [Test(f"e2e_{name}", ["test/run", f"e2e_{name}", f"{build}/coterie", *cases], labels={"sanitized"}, alone=True,
+                  environment={"TSAN_OPTIONS": f"suppressions={THREAD_SUPPRESSIONS}"},
                   fixtures=[fixture.name for fixture in fixtures]) for name, cases in THREAD_TESTS.items()]
     return {test.name: test for test in fixtures + tests}
