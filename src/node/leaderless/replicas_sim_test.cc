@@ -178,6 +178,16 @@ TEST(Leaderless, ReadsRepairWholeWrites) {
   }
 }
 
+/// Cuts C off until its journal is written back, and restarts it.
+void RestartAlone(ReplicaCluster& cluster) {
+  cluster.Isolate(kC);
+  cluster.dead = {kA, kB};
+  cluster.sim().RunFor(120s);
+  cluster.Kill(kC, Death::kProcess);
+  cluster.Start(kC);
+  cluster.sim().RunFor(10s);
+}
+
 // Without the history, a read repairs one key of a write. The replica knows that until it has
 // caught up, although no account has named the write yet.
 TEST(Leaderless, AReplicaKnowsOfHalfAWrite) {
@@ -202,12 +212,7 @@ TEST(Leaderless, AReplicaKnowsOfHalfAWrite) {
   EXPECT_TRUE(cluster.at(kC).HasWholeWrites(shard, "warm"));
   EXPECT_TRUE(cluster.at(kB).HasWholeWrites(shard, "x"));
   // It still knows after a restart, when the journal no longer has the cell.
-  cluster.Isolate(kC);
-  cluster.dead = {kA, kB};
-  cluster.sim().RunFor(120s);
-  cluster.Kill(kC, Death::kProcess);
-  cluster.Start(kC);
-  cluster.sim().RunFor(10s);
+  RestartAlone(cluster);
   ASSERT_EQ(cluster.Get(kC, "ks", "y"), std::nullopt);
   EXPECT_FALSE(cluster.at(kC).HasWholeWrites(shard, "x"));
   EXPECT_TRUE(cluster.at(kC).HasWholeWrites(shard, "warm"));
@@ -239,12 +244,7 @@ TEST(Leaderless, ARestartedReplicaFindsHalfAWriteInALargeCollection) {
   for (int i = 0; i < 8; ++i)
     ASSERT_TRUE(cluster.Put(kA, "ks", "filler", std::string(1000, 'f')).has_value());
   ASSERT_TRUE(cluster.Refresh(kC, "ks", "partial", 2).has_value());
-  cluster.Isolate(kC);
-  cluster.dead = {kA, kB};
-  cluster.sim().RunFor(120s);
-  cluster.Kill(kC, Death::kProcess);
-  cluster.Start(kC);
-  cluster.sim().RunFor(10s);
+  RestartAlone(cluster);
   const ShardId shard = cluster.keyspace("ks").ShardOf("partial").id;
   ASSERT_EQ(cluster.at(kC).store().Size(shard, "partial", cells::ObjectType::kSet), 2501u);
   ASSERT_EQ(cluster.Get(kC, "ks", "y"), std::nullopt);
