@@ -184,6 +184,10 @@ class RealProcesses(InDirectory):
         self.assertGreater(result.cpu_seconds, 0.45)
         self.assert_node_is_gone()
 
+    def test_a_test_has_a_session_of_its_own(self):
+        script = f"exec {sys.executable} -c 'import os, sys; sys.exit(os.getsid(0) == {os.getsid(0)})'"
+        self.assertEqual(self.result_of(script).status, Status.PASSED)
+
     def test_a_stopped_test_cleans_up_and_is_not_a_failure(self):
         script = f"trap 'touch cleaned; echo FAILED; exit 1' INT; {self.DETACH}; touch ready; while :; do sleep 0.1; done"
         self.assertEqual(self.result_of(script, Status.NOT_REACHED).status, Status.NOT_REACHED)

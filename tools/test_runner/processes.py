@@ -30,10 +30,12 @@ class Process:
         (self.folder / "skipped").touch()
         command = [sys.executable, "-IS", str(Path(__file__).with_name("supervise.py")), f"{self.folder}/report", str(GRACE_SECONDS)]
         with log.open("w") as output:
+            # Linux divides the processors between sessions first (autogroups in sched(7)), and each node leads one. In a session
+            # that all tests shared, a command that lowers its priority, as `coterie backup` does, would get almost no time.
             # The build of the binary takes long, so its progress goes to the terminal.
-            self.supervisor = subprocess.Popen([*command, *test.command], cwd=test.directory, env=self.environment(), process_group=0,
-                                               stdin=subprocess.DEVNULL, stdout=None if test.name == BINARY_BUILD else output,
-                                               stderr=subprocess.STDOUT)
+            self.supervisor = subprocess.Popen([*command, *test.command], cwd=test.directory, env=self.environment(),
+                                               start_new_session=True, stdin=subprocess.DEVNULL,
+                                               stdout=None if test.name == BINARY_BUILD else output, stderr=subprocess.STDOUT)
 
     def environment(self) -> dict[str, str]:
         variables = {**os.environ, "PATH": f"{ROOT}/build/tools/bin:{os.environ['PATH']}", "PYTHONDONTWRITEBYTECODE": "1",
