@@ -78,6 +78,7 @@ def save_copies(demo, disks, home):
     """Leaves three backups in `home`."""
     admin = Session(demo, "n1")
     wait_for("the cluster has version 11", lambda: admin(NEEDS_VERSION_11) == "CREATE INDEX")
+    does(demo, "shard", "limit", "postgres", "--split-requests", "0")  # load must neither split the shard nor move its leader
     admin.expect("CREATE TABLE t (id int PRIMARY KEY, n int); CREATE INDEX ON t (n)", "CREATE INDEX")
     admin.expect(f"INSERT INTO t SELECT g, g FROM generate_series(1, {OLD_ROWS}) g", f"INSERT 0 {OLD_ROWS}")
     shard, leader = the_shard(demo)["id"], the_shard(demo)["leader"]
