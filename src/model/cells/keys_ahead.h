@@ -25,9 +25,12 @@ class KeysAhead {
     if (bytes_ > kBytesMax) keys_.clear();
   }
 
-  /// Whether `key` may still have such a cell, now that the vector is `applied`.
+  /// Whether any key still has such a cell, now that the vector is `applied`.
+  bool Any(const clock::VersionVector& applied) const { return !applied.Covers(all_); }
+
+  /// Whether `key` may be one of them.
   bool MayContain(std::string_view key, const clock::VersionVector& applied) const {
-    if (applied.Covers(all_)) return false;
+    if (!Any(applied)) return false;
     if (bytes_ > kBytesMax) return true;
     const auto entry = keys_.find(key);
     return entry != keys_.end() && !applied.Covers(entry->second);

@@ -23,7 +23,8 @@ std::uint32_t MajorityOf(const Slot& slot) {
 /// Cells that were joined ahead of their mutations are effects without causes. Who is alone in its
 /// site serves all the same.
 bool IsWhole(const Slot& slot) {
-  return slot.acks.domains() <= 1 || slot.tracker.applied().Covers(slot.joined);
+  const VersionVector& applied = slot.tracker.applied();
+  return slot.acks.domains() <= 1 || (applied.Covers(slot.joined) && !slot.loaded.Any(applied));
 }
 }  // namespace
 

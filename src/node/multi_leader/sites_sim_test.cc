@@ -3,7 +3,9 @@
 #include <gtest/gtest.h>
 
 #include <cstdio>
+#include <string>
 
+#include "node/leaderless/testing/replica_cluster.h"
 #include "node/multi_leader/testing/two_sites.h"
 
 namespace coterie::node {
@@ -49,6 +51,49 @@ TEST(Sites, LeadersAreReplaced) {
 TEST(Sites, CopiesThatCompareCellsDoNotLead) {
   const SitesReport total = ExpectKept(201, 212, {.history_bytes_max = 2048});
   EXPECT_GT(total.reconciled, 20u);
+}
+
+// Claim: nor does one that was restarted in the middle of its comparison.
+TEST(Sites, ARestartedCopyWithCellsAheadDoesNotLead) {
+  const NodeId writer(1), copy(4);
+  testing::ReplicaCluster cluster(1, 6);
+  cluster.options.history_bytes_max = 2048;
+  cluster.options.journal_bytes_max = 1;  // so that a restart does not replay the joined cells
+  cluster.control.Change([&](placement::ClusterMap& map) {
+    for (const NodeId node : cluster.Nodes())
+      map.nodes.at(node).failure_domain = node < copy ? "east" : "west";
+  });
+  cluster.AddKeyspace(*keyspace::Complete({.name = "ks",
+                                           .replication = keyspace::Replication::kMultiLeader,
+                                           .replicas = 3,
+                                           .conflict = keyspace::Conflict::kLww}),
+                      cluster.Nodes());
+  for (const NodeId node : cluster.Nodes()) cluster.Start(node);
+  cluster.sim().RunFor(5s);
+  const ShardId shard = cluster.keyspace("ks").ShardOf("k").id;
+  cluster.at(writer).Lead(shard, Instant::max());
+  ASSERT_TRUE(cluster.RunUntil([&] { return cluster.at(writer).Leads(shard); }));
+  const auto is_able_after_restart = [&] {
+    cluster.sim().RunFor(120s);
+    cluster.Kill(copy, runtime::Death::kProcess);
+    cluster.Start(copy);
+    cluster.sim().RunFor(10s);
+    return cluster.at(copy).copies().at(0).able;
+  };
+  ASSERT_TRUE(cluster.Put(writer, "ks", "k", "whole").has_value());
+  ASSERT_TRUE(cluster.RunUntil([&] { return cluster.Converged("ks"); }));
+  cluster.Isolate(copy);
+  EXPECT_TRUE(is_able_after_restart());
+
+  for (int i = 0; i < 40; ++i)
+    ASSERT_TRUE(cluster.Put(writer, "ks", std::to_string(i), std::string(100'000, 'v')));
+  cluster.sim().HealAll();
+  ASSERT_TRUE(cluster.RunUntil([&] { return cluster.at(copy).stats().reconciled > 0; }));
+  cluster.Isolate(copy);
+  EXPECT_FALSE(is_able_after_restart());
+  ASSERT_FALSE(cluster.Converged("ks"));
+  cluster.sim().HealAll();
+  EXPECT_TRUE(cluster.RunUntil([&] { return cluster.at(copy).copies().at(0).able; }));
 }
 
 }  // namespace
