@@ -45,6 +45,7 @@ bool LeaderlessReplicas::State::IsInStep(const Slot& slot, const Remote& remote)
   if (adopted == nullptr || !adopted->large || slot.site || world.Now() < slot.renewed_until) {
     return false;
   }
+  if (slot.Awaits(slot.joined)) return false;  // NoteLost needs recent accounts
   const auto* const account = slot.knowledge.Of(remote.node);
   const VersionVector& applied = slot.tracker.applied();
   return remote.reached && account != nullptr && account->epoch == slot.epoch &&
@@ -65,6 +66,7 @@ void LeaderlessReplicas::State::SendAccounts() {
   for (auto& [id, slot] : slots) {
     NoteDurable(*slot);
     if (!slot->placed) continue;
+    NoteLost(*slot);
     for (const Remote& remote : slot->others) {
       if (!IsInStep(*slot, remote)) due[remote.node].push_back(slot.get());
     }

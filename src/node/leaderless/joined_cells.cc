@@ -18,42 +18,64 @@ constexpr std::size_t kExaminedCellsMax = 1000;
 
 }  // namespace
 
+bool Slot::Awaits(const VersionVector& context) const {
+  return std::ranges::any_of(context.entries(), [this](const VersionVector::Entry& entry) {
+    const clock::Dot named{entry.first, entry.second};
+    if (tracker.applied().Covers(named)) return false;
+    if (!lost.Covers(named)) return true;
+    const clock::Dot next{named.actor, tracker.applied().Get(named.actor) + 1};
+    return std::ranges::any_of(others, [&](const Remote& remote) {
+      const auto* const account = knowledge.Of(remote.node);
+      return account != nullptr && account->applied.Covers(next);
+    });
+  });
+}
+
 bool LeaderlessReplicas::State::IsAhead(const Slot& slot) {
   const bool unsure = slot.unsure && std::ranges::any_of(slot.others, [&](const Remote& remote) {
                         return !remote.reached && !IsDead(remote.node);
                       });
-  if (unsure) return true;
-  if (slot.tracker.applied().Covers(slot.joined)) return false;
-  return world.Now() < slot.joined_at + kAccountsFollowAfter || !IsNowhere(slot, slot.joined);
+  return unsure || slot.Awaits(slot.joined);
 }
 
-bool LeaderlessReplicas::State::IsNowhere(const Slot& slot, const VersionVector& seen) {
+std::optional<VersionVector> LeaderlessReplicas::State::AppliedAnywhere(const Slot& slot) {
   VersionVector known = slot.tracker.applied();
   const std::uint64_t now_ms = clock::MiddleMs(Turn());
   for (const Remote& remote : slot.others) {
     const auto link = links.find(remote.node);
     const auto* const account = slot.knowledge.Of(remote.node);
-    if (link == links.end() || !link->second.up || account == nullptr) return false;
-    if (clock::PhysicalMs(account->time) + kAccountValidMs < now_ms) return false;
+    if (link == links.end() || !link->second.up || account == nullptr) return std::nullopt;
+    if (clock::PhysicalMs(account->time) + kAccountValidMs < now_ms) return std::nullopt;
     known.Join(account->applied);
   }
-  return !known.Covers(seen);
+  return known;
+}
+
+bool LeaderlessReplicas::State::IsNowhere(const Slot& slot, const VersionVector& seen) {
+  const auto known = AppliedAnywhere(slot);
+  return known && !known->Covers(seen);
+}
+
+void LeaderlessReplicas::State::NoteLost(Slot& slot) {
+  if (!slot.Awaits(slot.joined) || world.Now() < slot.joined_at + kAccountsFollowAfter) return;
+  const auto known = AppliedAnywhere(slot);
+  if (!known) return;
+  for (const auto& [actor, counter] : slot.joined.entries()) {
+    if (counter > known->Get(actor)) slot.lost.Include({actor, counter});
+  }
 }
 
 bool LeaderlessReplicas::State::HasWholeWrites(ShardId id, std::string_view key) {
-  Slot* const slot = Find(id);
+  const Slot* const slot = Find(id);
   // A site's leader does not serve at all while it is ahead.
   if (slot == nullptr || slot->site) return true;
-  const VersionVector& applied = slot->tracker.applied();
-  const bool joined_ahead = !applied.Covers(slot->joined) && IsAhead(*slot);
-  const bool loaded_ahead = slot->unsure && slot->loaded.MayContain(key, applied);
-  if (!joined_ahead && !loaded_ahead) return true;
-  if (joined_ahead) Renew(*slot);  // IsNowhere needs recent accounts
+  const bool loaded_ahead = slot->unsure && slot->loaded.MayContain(key, slot->tracker.applied());
+  if (!loaded_ahead && !slot->Awaits(slot->joined)) return true;
   bool whole = true;
   std::size_t examined = 0;
   const auto examine = [&](std::string_view, std::string_view cell) {
     const auto context = store.ContextOf(cell);
-    whole = ++examined <= kExaminedCellsMax && context && applied.Covers(*context);
+    whole = ++examined <= kExaminedCellsMax && context && !slot->Awaits(*context);
     return whole;
   };
   auto [first, last] = cells::Store::CellsOf(key);

@@ -338,6 +338,7 @@ Status LeaderlessReplicas::State::Reopen(Slot& slot) {
   slot.becoming_durable.reset();
   slot.stable = {};
   slot.joined = {};
+  slot.lost = {};
   slot.loaded = {};
   slot.site.reset();
   return Ok();

@@ -274,6 +274,97 @@ TEST(Leaderless, ARestartedReplicaWithWholeWritesServesLargeCollectionsAlone) {
   EXPECT_TRUE(cluster.at(kC).HasWholeWrites(shard, "set"));
 }
 
+/// Until then, what is sent across a cut arrives when it heals.
+constexpr Duration kConnectionsTimeOut = 30s;
+
+/// Starts a shard in which a power cut has lost a write that the context of the key "a" names.
+/// C is then cut off.
+void StartWithLostWrite(ReplicaCluster& cluster) {
+  cluster.options.history_bytes_max = 2048;
+  cluster.AddKeyspace(ReplicaCluster::Promise("ks", 1, 1, Conflict::kCrdt, Durability::kMemory, 1),
+                      cluster.Nodes());
+  cluster.StartAll();
+  cluster.sim().RunFor(5s);
+  const ShardId shard = cluster.keyspace("ks").ShardOf("a").id;
+  cluster.sim().Cut(cluster.handle(kA), cluster.handle(kC));
+  cluster.sim().RunFor(kConnectionsTimeOut);
+  ASSERT_TRUE(cluster.Put(kA, "ks", "a", "lost").has_value());
+  const clock::VersionVector lost = cluster.at(kA).store().Applied(shard);
+  ASSERT_TRUE(cluster.RunUntil([&] { return cluster.Get(kB, "ks", "a") == "lost"; }));
+  ASSERT_TRUE(cluster.Put(kB, "ks", "a", "kept").has_value());
+  ASSERT_TRUE(cluster.RunUntil([&] { return cluster.Get(kC, "ks", "a") == "kept"; }));
+  for (const NodeId node : {kA, kB}) cluster.Kill(node, Death::kMachine);
+  cluster.sim().HealAll();
+  for (const NodeId node : {kA, kB}) cluster.Start(node);
+  cluster.sim().RunFor(10s);
+  ASSERT_TRUE(cluster.Converged("ks"));
+  ASSERT_FALSE(cluster.at(kC).store().Applied(shard).Covers(lost));
+  cluster.Isolate(kC);
+  cluster.sim().RunFor(kConnectionsTimeOut);
+}
+
+// A read joins the newest cell, and the comparison then brings the keys of one write seconds apart.
+TEST(Leaderless, ALostWriteDoesNotHideHalfOfAnother) {
+  ReplicaCluster cluster(8, 3);
+  ASSERT_NO_FATAL_FAILURE(StartWithLostWrite(cluster));
+  const ShardId shard = cluster.keyspace("ks").ShardOf("a").id;
+  const auto both = [](cells::Edit& edit) {
+    edit.SetString("m120x", "1");
+    edit.SetString("m240x", "1");
+  };
+  ASSERT_TRUE(cluster.Write(kA, "ks", "m120x", both).has_value());
+  for (int i = 100; i < 250; ++i)
+    ASSERT_TRUE(cluster.Put(kA, "ks", "m" + std::to_string(i), std::string(100'000, 'm')));
+  ASSERT_TRUE(cluster.Put(kA, "ks", "a", "newest").has_value());
+  cluster.sim().HealAll();
+  for (const NodeId node : {kA, kB}) {
+    cluster.sim().SetLink(cluster.handle(node), cluster.handle(kC),
+                          {.delay_min = 600ms, .delay_max = 600ms});
+  }
+  for (int i = 0; i < 100 && !cluster.Refresh(kC, "ks", "a", 2, 10s); ++i)
+    cluster.sim().RunFor(100ms);  // until the connections are back
+  ASSERT_EQ(cluster.Get(kC, "ks", "a"), "newest");
+  ASSERT_TRUE(cluster.RunUntil([&] { return cluster.Get(kC, "ks", "m120x").has_value(); }));
+  Duration half{};
+  for (; !cluster.Get(kC, "ks", "m240x") && half < 60s; half += 100ms) {
+    ASSERT_FALSE(cluster.at(kC).HasWholeWrites(shard, "m120x")) << "after " << half / 1ms << " ms";
+    cluster.sim().RunFor(100ms);
+  }
+  EXPECT_GT(half, 5s) << "the accounts had no time to show the loss";
+  EXPECT_TRUE(cluster.RunUntil([&] { return cluster.at(kC).HasWholeWrites(shard, "m120x"); }));
+}
+
+// No read asks about the loss while all replicas are up, and a large cluster's accounts go quiet.
+TEST(Leaderless, ALostWriteIsNotAwaitedAgainWhenAReplicaFails) {
+  for (const bool large : {false, true}) {
+    SCOPED_TRACE(large);
+    ReplicaCluster cluster(8, 3);
+    cluster.control.Change([&](placement::ClusterMap& map) { map.large = large; });
+    ASSERT_NO_FATAL_FAILURE(StartWithLostWrite(cluster));
+    const ShardId shard = cluster.keyspace("ks").ShardOf("a").id;
+    const auto fill = [](cells::Edit& edit) {
+      edit.SetString("a", "newest");
+      for (int i = 0; i < 1500; ++i) edit.SetAdd("set", std::to_string(i));
+    };
+    ASSERT_TRUE(cluster.Write(kA, "ks", "a", fill).has_value());
+    for (int i = 0; i < 8; ++i)
+      ASSERT_TRUE(cluster.Put(kA, "ks", "filler", std::string(1000, 'f')).has_value());
+    cluster.sim().HealAll();
+    ASSERT_TRUE(cluster.RunUntil([&] { return cluster.Converged("ks"); }));
+    ASSERT_GT(cluster.at(kC).stats().reconciled, 1500u);
+    cluster.sim().RunFor(10s);
+    const std::uint64_t accounts = cluster.at(kC).stats().accounts;
+    cluster.sim().RunFor(10s);
+    EXPECT_EQ(cluster.at(kC).stats().accounts == accounts, large);
+    cluster.Kill(kB, Death::kProcess);
+    cluster.sim().RunFor(10s);
+    // This joins the cell that names the lost write once more.
+    ASSERT_TRUE(cluster.Refresh(kC, "ks", "a", 2).has_value());
+    EXPECT_TRUE(cluster.at(kC).HasWholeWrites(shard, "set"));
+    EXPECT_TRUE(cluster.at(kC).HasWholeWrites(shard, "a"));
+  }
+}
+
 // The reads of many keys at a replica that is behind fetch its missing mutations once.
 TEST(Leaderless, ReadsShareOnePull) {
   ReplicaCluster cluster(8, 3);

@@ -452,6 +452,7 @@ Status ShardSplits::Promote(Slot& parent, const placement::ClusterMap& map) {
     slot.knowledge = parent.knowledge;
     slot.joined = parent.joined;
     slot.joined_at = parent.joined_at;
+    slot.lost = parent.lost;
     slot.unsure = parent.unsure;
     slot.loaded = parent.loaded;
     slot.recovering = parent.recovering;

@@ -103,6 +103,8 @@ struct Slot {
   /// Of the cells that were joined: what the store may have beyond the applied vector.
   VersionVector joined;
   Instant joined_at{};  ///< when `joined` last grew
+  /// The entries of `joined` that no replica had applied. Earlier mutations may have survived.
+  VersionVector lost;
   /// Since a restart `joined` is not known, until the others' accounts are covered.
   bool unsure = false;
   /// Stands in for `joined` meanwhile. It may name mutations that a crash has lost everywhere.
@@ -153,6 +155,8 @@ struct Slot {
     return placed && phase == placement::Phase::kActive && !settling && !recovering && !sealed;
   }
   Remote* Find(NodeId node);
+  /// Whether `context` names a mutation that is not applied here and can still arrive.
+  bool Awaits(const VersionVector& context) const;
   /// Error kTooFewReplicas: so many would have to include a replaced replica.
   Status CheckQuorumSize(std::uint32_t replicas) const;
 };
@@ -396,8 +400,12 @@ struct LeaderlessReplicas::State {
   // -- cells that have arrived before their mutations (joined_cells.cc) --------------------------
   /// Whether the store may have such cells, and their mutations can still arrive.
   bool IsAhead(const Slot& slot);
+  /// What at least one replica has applied. nullopt without recent accounts of all.
+  std::optional<VersionVector> AppliedAnywhere(const Slot& slot);
   /// Whether no replica has applied all of `seen`. False also without recent accounts of all.
   bool IsNowhere(const Slot& slot, const VersionVector& seen);
+  /// Updates `Slot::lost`.
+  void NoteLost(Slot& slot);
   bool HasWholeWrites(ShardId id, std::string_view key);
 
   // -- reading at R (reads.cc) -------------------------------------------------------------------
