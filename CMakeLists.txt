@@ -1,5 +1,5 @@
 cmake_minimum_required(VERSION 4.4)
-project(coterie VERSION 0.1.0 LANGUAGES CXX)
+project(coterie VERSION 0.13.0 LANGUAGES CXX)
 
 set(CMAKE_CXX_STANDARD 23)
 set(CMAKE_CXX_STANDARD_REQUIRED ON)
@@ -18,6 +18,7 @@ option(COTERIE_BATCHES "compile several sources as one: quicker from nothing, sl
 include(cmake/toolchain.cmake)
 include(cmake/pinned.cmake)
 include(cmake/coterie.cmake)
+include(cmake/release.cmake)
 include(cmake/layers.cmake)
 include(cmake/tests.cmake)
 include(cmake/sanitized.cmake)

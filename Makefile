@@ -103,9 +103,9 @@ redis-peer: test-configure ## ROUNDS=8 times as many random commands as the test
 	@ninja -C $(BUILD) -j $(JOBS) node_redis_peer_test
 	COTERIE_PEER_ROUNDS=$(or $(ROUNDS),8) $(BUILD)/bin/node_redis_peer_test --gtest_filter='*Answers*:*CommandsOfScripts*'
 
-OLD_COMMIT := b8ffa85e
+OLD_COMMIT := cecd50e2
 OLD_BINARY = $(or $(OLD),build/upgrade-$(OLD_COMMIT)/build/release/coterie)
-upgrade: test-configure ## upgrade and roll back a live cluster of an older binary, OLD=path; without it OLD_COMMIT=b8ffa85e is built first
+upgrade: test-configure ## upgrade and roll back a live cluster of an older binary, OLD=path; without it OLD_COMMIT=cecd50e2 is built first
 	@ninja -C $(BUILD) -j $(JOBS) coterie
 	$(if $(OLD),,tools/build-older.sh $(OLD_COMMIT) build/upgrade-$(OLD_COMMIT) $(JOBS))
 	test/run e2e_upgrade $(BINARY) --old $(OLD_BINARY)

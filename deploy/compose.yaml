@@ -10,7 +10,7 @@
 name: coterie
 
 x-node: &node
-  image: coterie:0.1.0
+  image: coterie:0.13.0
   restart: unless-stopped
   stop_grace_period: 30s
   ulimits:

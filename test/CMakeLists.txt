@@ -115,13 +115,9 @@ coterie_test_needs(redis8_peers node_redis_peer_test)
 coterie_cluster_test(kafka_transactions_long e2e_kafka.py ENVIRONMENT TRANSACTIONAL_PRODUCERS=32 PACKAGES kafka_clients)
 coterie_cluster_test(damaged_reads_long operations/e2e_damaged_reads.py ENVIRONMENT FLIPS=1000)
 coterie_cluster_test(damage_under_load_long operations/damage_under_load_long.py)
-set(releases b47999b3 b8ffa85e)
-foreach(release ${releases})
-  coterie_cluster_test(release_${release}_long compatibility/release_tests.py ENVIRONMENT RELEASE=${release} TIMEOUT 43200)
-  set_tests_properties(release_${release}_long PROPERTIES PROCESSORS 3)
-endforeach()
-# The latest release is built in the directory that `make upgrade` uses.
-list(GET releases -1 release)
+set(release cecd50e2)
+coterie_cluster_test(previous_manual_long compatibility/previous_manual.py ENVIRONMENT RELEASE=${release} TIMEOUT 7200)
+# The previous release is built in the directory that `make upgrade` uses.
 set(older build/upgrade-${release})
 add_test(NAME build_previous_release COMMAND sh -c "exec tools/build-older.sh ${release} ${older} \${TEST_BUILD_JOBS:-2}"
          WORKING_DIRECTORY ${CMAKE_SOURCE_DIR})

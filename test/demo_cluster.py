@@ -4,7 +4,6 @@ folder has, nor most likely another build, so that several can run at once."""
 
 import base64
 import contextlib
-import functools
 import http.client
 import json
 import os
@@ -69,12 +68,6 @@ def does(demo, *words, **more):
     return done.out
 
 
-@functools.cache
-def start_flags():
-    """Tests also run with earlier releases, which would refuse a newer setting."""
-    return run(BINARY, "start", "--help").out.split()
-
-
 class Running:
     """A command that runs in the background."""
 
@@ -113,9 +106,9 @@ class DemoCluster:
         self.directory = self.directory or self.path / "demo"
         self.environment = {"XDG_RUNTIME_DIR": self.home.name, "XDG_CONFIG_HOME": self.home.name,
                              "ETCDCTL_API": "3", "COTERIE_REACTORS": os.environ.get("COTERIE_REACTORS", "2"), **self.more_environment}
-        if self.stable_leaders and "--leader-grace" in start_flags():
+        if self.stable_leaders:
             self.environment["COTERIE_LEADER_GRACE"] = "10s"
-        if self.table_shards and "--sql-table-shards" in start_flags():
+        if self.table_shards:
             self.environment["COTERIE_SQL_TABLE_SHARDS"] = str(self.table_shards)
         try:
             started = run(*self.launch, BINARY, "demo", "--detach", "--nodes", self.count, "--dir", self.directory,

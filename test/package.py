@@ -227,7 +227,10 @@ def tarball():
 
 
 def one_version_and_checksums():
-    version = run(BINARY, "version", "--output", "json").json()["version"]
+    reported = run(BINARY, "version", "--output", "json").json()
+    version, commit, format_version = (str(reported[name]) for name in ("version", "commit", "format_version"))
+    claim(version.split(".")[1] == format_version, "the second number of the version is the format version", reported)
+    claim(run("git", "-C", SOURCE, "cat-file", "-t", commit).out == "commit\n", "the binary names a commit", reported)
     checked = run("env", "-C", release(), "sha256sum", "--check", "SHA256SUMS")
     files = {path.name for path in release().iterdir()} - {"SHA256SUMS"}
     claim(checked.code == 0 and set(re.findall(r"(\S+): OK", checked.out)) == files, "every file has its checksum", checked)
@@ -242,6 +245,10 @@ def one_version_and_checksums():
         [listed] = json.load(image.extractfile("manifest.json"))
         claim(listed["RepoTags"] == [f"coterie:{version}"], "and the image", listed)
         claim({listed["Config"], *listed["Layers"]} <= set(image.getnames()), "Docker's manifest names its blobs", listed)
+        labels = str(json.load(image.extractfile(listed["Config"]))["config"]["Labels"])
+    for text in (run("dpkg-deb", "--field", released("*.deb"), "Description").out, packaged, labels,
+                 run("tar", "-xzOf", released("*.tar.gz"), "--wildcards", "*/VERSION").out):
+        claim(commit in text and re.search(rf"(?i)format.version\W+{format_version}\b", text), "each names the commit and the format", text)
 
 
 def image_runs_from_its_layers():

@@ -26,11 +26,8 @@ test=(
     clang-format-22 clang-tidy-22
     umoci openssl procps iproute2 xz-utils zsh fish groff-base systemd systemd-container
 )
-# Earlier releases are built and tested with what they were written for. Superset needs this Python too, and Cassandra 5.0 this Java.
-older=(
-    clang-19 python3-pip python3-redis python3-grpcio python3-protobuf python3-psycopg2 python3-selenium python3-cryptography patroni
-    openjdk-17-jre-headless
-)
+# Superset needs Debian's Python, and Cassandra 5.0 this Java.
+older=(python3-pip openjdk-17-jre-headless)
 typescript=typescript@7.1.2
 tools=$(dirname "$(realpath "$0")")
 source=$(dirname "$tools")
@@ -145,7 +142,7 @@ if ((EUID != 0)); then
 fi
 as_root() { "${root[@]}" "$@"; }
 
-# The etcd, redis and patroni packages start a service when they are installed. Coterie's own nodes use those
+# The etcd and redis packages start a service when they are installed. Coterie's own nodes use those
 # ports, so services are forbidden to start for as long as the installation runs.
 policy=/usr/sbin/policy-rc.d
 own_policy= sources=
@@ -182,7 +179,7 @@ as_root env DEBIAN_FRONTEND=noninteractive apt-get "${options[@]}" install "${mi
 
 # Only services that this run brought in are kept from starting at the next boot; one that was here
 # before belongs to somebody.
-for package in etcd-server redis-server patroni prometheus prometheus-postgres-exporter haproxy; do
+for package in etcd-server redis-server prometheus prometheus-postgres-exporter haproxy; do
     [[ " ${missing[*]} " == *" $package "* ]] || continue
     service=${package/etcd-server/etcd}
     if [[ -d /run/systemd/system ]]; then

@@ -14,11 +14,11 @@
 #include "backup/restore.h"
 #include "backup/source_version.h"
 #include "base/feature.h"
+#include "base/release.h"
 #include "client/byte_size.h"
 #include "client/keyspace_view.h"
 #include "client/listed.h"
 #include "client/process.h"
-#include "client/version.h"
 #include "keyspace/events.h"
 #include "keyspace/staging.h"
 #include "runtime/real/real_world.h"
@@ -93,7 +93,7 @@ Result<std::unique_ptr<OpenBackup>> BeginIn(const BackupSpec& spec, BackupPlaces
   const std::string salt = fmt::format("{:016x}{:016x}", random.Next(), random.Next());
   BackupManifest fresh{.id = random.Next() | 1,
                        .cluster = cluster,
-                       .version = std::string(kVersion),
+                       .version = std::string(kReleaseVersion),
                        .begun_s = DateNow(),
                        .note = {},
                        .since = std::move(needed),

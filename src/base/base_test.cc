@@ -166,6 +166,7 @@ TEST(Features, ReleasedVersionsAreClosed) {
   EXPECT_EQ(features_of(9), 37);
   EXPECT_EQ(features_of(10), 64);
   EXPECT_EQ(features_of(11), 119);
+  EXPECT_EQ(features_of(12), 174);
 }
 
 }  // namespace

@@ -4,13 +4,13 @@
 #include <cmath>
 
 #include "base/random.h"
+#include "base/release.h"
 #include "cli/bench/etcd_load.h"
 #include "cli/bench/latency_histogram.h"
 #include "cli/common/exit_code.h"
 #include "cli/demo/fault_plan.h"
 #include "cli/start/log_line.h"
 #include "client/json.h"
-#include "client/version.h"
 
 namespace coterie::cli {
 namespace {
@@ -54,7 +54,7 @@ TEST(LogLineTest, IsOneObject) {
   EXPECT_EQ((*read)["room"].Text(), "slow");
   EXPECT_EQ((*read)["message"].Text(), "a \"b\"\n\\xff");
   EXPECT_EQ((*read)["node"].Text(), "n1");
-  EXPECT_EQ((*read)["version"].Text(), kVersion);
+  EXPECT_EQ((*read)["version"].Text(), kReleaseVersion);
 }
 
 // Claim: an unknown outcome has its own exit code whatever the error, so that scripts can tell.

@@ -10,6 +10,7 @@
 #include <vector>
 
 #include "backup/worker.h"
+#include "base/release.h"
 #include "cli/bft/bft_command.h"
 #include "cli/cluster/debug_command.h"
 #include "cli/common/command.h"
@@ -26,7 +27,6 @@
 #include "cli/verify/verify_command.h"
 #include "client/items.h"
 #include "client/process.h"
-#include "client/version.h"
 #include "runtime/real/process_limits.h"
 
 // jemalloc reads this name. What was freed goes back to the system after a second, not after ten: a
@@ -181,7 +181,7 @@ int Main(std::span<char*> arguments) {
   KeepFilesPrivate();
   Command app("coterie",
               "Coterie: a distributed database for etcd, Redis, PostgreSQL, Kafka and SQS clients.",
-              fmt::format("coterie {}", kVersion));
+              fmt::format("coterie {}", kReleaseVersion));
   app.RequireSubcommand();
   app.SetFooter(kFooter);
   Run run;

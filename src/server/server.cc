@@ -6,6 +6,7 @@
 #include <string>
 #include <vector>
 
+#include "base/release.h"
 #include "door/admin/admin_door.h"
 #include "door/queues/sns_publisher.h"
 #include "net/outgoing.h"
@@ -116,7 +117,7 @@ OtlpResource TraceResourceOf(const node::NodeConfig& config) {
   OtlpResource resource = {{"service.name", "coterie"},
                            {"service.namespace", config.cluster},
                            {"service.instance.id", config.name},
-                           {"service.version", std::string(kVersion)},
+                           {"service.version", std::string(kReleaseVersion)},
                            {"coterie.node", static_cast<std::int64_t>(config.id.value)}};
   if (!config.data_center.empty()) resource.emplace_back("coterie.data_center", config.data_center);
   return resource;
@@ -337,7 +338,7 @@ void Server::Parts::MakeDoors() {
   offered = std::make_unique<door::Host>(
       door::Host{.world = node->world(),
                  .config = node->config(),
-                 .version = kVersion,
+                 .version = kReleaseVersion,
                  .settings = node->settings(),
                  .node = *node,
                  .cluster_id = node->cluster_id(),

@@ -17,8 +17,6 @@ class Kinds;
 
 namespace coterie::server {
 
-inline constexpr std::string_view kVersion = "0.1.0";
-
 /// One whole process of a cluster: a node and the doors that open on it. What `coterie start` runs
 /// in the real world is what the simulator runs in its own.
 class Server {

@@ -8,7 +8,7 @@ from demo_cluster import DemoCluster, claim, does, main, wait_for
 from protocols.kafka.e2e_topic_admin import equal
 from protocols.kafka.kafka_wire import TOPIC, Broker
 from protocols.postgres.e2e_sql_sessions import expect, session
-from support.procedures import active_versions, archiving, wait_until_archived
+from support.procedures import NEWEST_VERSION, active_versions, archiving, wait_until_archived
 
 HELD = {"COTERIE_HOLD_VERSION": "11", "COTERIE_REACTORS": "1"}
 NEW_SETTING = "max.decompressed.message.bytes"
@@ -21,7 +21,7 @@ def await_version(demo, version):
 
 def finalize(demo):
     does(demo, "upgrade", "finalize")
-    await_version(demo, 12)
+    await_version(demo, NEWEST_VERSION)
 
 
 def topics_have_only_the_settings_of_version_11():

@@ -6,7 +6,8 @@ set -euo pipefail
 kind=$1 binary=$(realpath "$2") out=$(mkdir -p "$3" && realpath "$3")
 here=$(dirname "$(realpath "$0")")
 source=$(dirname "$(dirname "$here")")
-version=${4:-$("$binary" version --output json | sed -n 's/.*"version": *"\([^"]*\)".*/\1/p')}
+reported() { "$binary" version --output json | python3 -c 'import json, sys; print(json.load(sys.stdin)[sys.argv[1]])' "$1"; }
+version=${4:-$(reported version)} commit=$(reported commit) format_version=$(reported format_version)
 export SOURCE_DATE_EPOCH=${SOURCE_DATE_EPOCH:-$(git -C "$source" log -1 --format=%ct 2>/dev/null || echo 0)}
 machine=$(uname -m) architecture=$(dpkg --print-architecture) level=${GZIP_LEVEL:-9}
 stage=$(mktemp -d)
@@ -131,6 +132,8 @@ Priority: optional
 Description: distributed database for etcd, Redis, PostgreSQL and Kafka clients
  One clustered program that serves unmodified etcd, Redis, PostgreSQL, Kafka,
  SQS, KurrentDB and Cassandra clients. Replication and consistency are set per keyspace.
+ .
+ Built from commit $commit, with format version $format_version.
 END
     echo /etc/coterie/coterie.toml >"$scripts/conffiles"
     for script in postinst prerm postrm; do install -m 755 "$here/$script" "$scripts/$script"; done
@@ -154,6 +157,7 @@ tarball() {
     put 644 "$here/coterie.service" "$name/coterie.service"
     put 644 "$source/LICENSE" "$name/LICENSE"
     put 644 "$source/NOTICE" "$name/NOTICE"
+    "$binary" version >"$stage/$name/VERSION"
     archive "$name" "$out/$name.tar.gz"
 }
 
@@ -199,7 +203,8 @@ image() {
     put 644 "$source/NOTICE" coterie/usr/share/doc/coterie/NOTICE
     static_licenses coterie/usr
     gcc_runtime coterie/usr/lib coterie/usr
-    "$here/oci.py" --version "$version" --architecture "$architecture" --level "$level" --output "$package" "$stage"/{system,coterie}
+    "$here/oci.py" --version "$version" --commit "$commit" --format-version "$format_version" \
+        --architecture "$architecture" --level "$level" --output "$package" "$stage"/{system,coterie}
     echo "$package"
 }
 
@@ -208,6 +213,7 @@ chart() {
     cp -r "$source/deploy/helm/coterie" "$stage"
     put 644 "$source/LICENSE" coterie/LICENSE
     sed -i -E "/^#/d; s/^(version|appVersion): .*/\1: \"$version\"/" "$stage/coterie/Chart.yaml"
+    printf 'annotations:\n  commit: "%s"\n  format-version: "%s"\n' "$commit" "$format_version" >>"$stage/coterie/Chart.yaml"
     chmod -R u=rwX,go=rX "$stage/coterie"
     archive coterie "$out/coterie-$version.tgz"
 }

@@ -46,7 +46,7 @@ def path_of(descriptor: dict[str, Any]) -> str:
     return "blobs/" + str(descriptor["digest"]).replace(":", "/")
 
 
-def image_files(layers: list[Path], version: str, architecture: str, level: int) -> dict[str, bytes]:
+def image_files(layers: list[Path], version: str, commit: str, format_version: str, architecture: str, level: int) -> dict[str, bytes]:
     """The archive's files by name."""
     files: dict[str, bytes] = {}
 
@@ -61,7 +61,8 @@ def image_files(layers: list[Path], version: str, architecture: str, level: int)
         compressed.append(add_blob("layer.v1.tar+gzip", gzip.compress(content, level, mtime=0)))
     platform = {"architecture": ARCHITECTURES.get(architecture, architecture), "os": "linux"}
     created = time.strftime("%Y-%m-%dT%H:%M:%SZ", time.gmtime(EPOCH))
-    labels = {"title": "Coterie", "version": version, "created": created}
+    labels = {"title": "Coterie", "description": f"Format version {format_version}", "version": version, "revision": commit,
+              "created": created}
     config = {
         **platform,
         "created": created,
@@ -84,12 +85,15 @@ def image_files(layers: list[Path], version: str, architecture: str, level: int)
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("--version", required=True)
+    parser.add_argument("--commit", required=True)
+    parser.add_argument("--format-version", required=True)
     parser.add_argument("--architecture", required=True)
     parser.add_argument("--level", type=int, default=9, help="of gzip")
     parser.add_argument("--output", type=Path, required=True)
     parser.add_argument("layers", type=Path, nargs="+")
     arguments = parser.parse_args()
-    files = image_files(arguments.layers, arguments.version, arguments.architecture, arguments.level)
+    files = image_files(arguments.layers, arguments.version, arguments.commit, arguments.format_version, arguments.architecture,
+                        arguments.level)
     with tarfile.open(arguments.output, "w") as archive:
         for name in ("blobs", "blobs/sha256"):
             entry = tarfile.TarInfo(name)

@@ -11,12 +11,12 @@
 #include "backup/copy.h"
 #include "backup/restore.h"
 #include "backup/writer.h"
+#include "base/release.h"
 #include "cli/backup/import_command.h"
 #include "cli/common/cluster_command.h"
 #include "cli/common/command_line.h"
 #include "cli/common/exit_code.h"
 #include "client/process.h"
-#include "client/version.h"
 #include "import/etcd_snapshot.h"
 #include "runtime/real/real_world.h"
 
@@ -107,7 +107,7 @@ Result<std::string> ImportInto(const EtcdImport& options, AdminSession& session,
   COT_ASSIGN(const bool checked, CheckSum(source));
   BackupManifest manifest{.id = world.random().Next() | 1,
                           .cluster = "etcd",
-                          .version = std::string(kVersion),
+                          .version = std::string(kReleaseVersion),
                           .begun_s = 0,
                           .complete = true,
                           .note = {}};

@@ -13,13 +13,13 @@
 #include "backup/create.h"
 #include "backup/files.h"
 #include "backup/salvage.h"
+#include "base/release.h"
 #include "cli/common/cluster_command.h"
 #include "cli/common/command_line.h"
 #include "cli/common/exit_code.h"
 #include "cli/common/operator_commands.h"
 #include "client/listed.h"
 #include "client/process.h"
-#include "client/version.h"
 #include "health/cluster_view.h"
 #include "keyspace/staging.h"
 #include "runtime/real/real_world.h"
@@ -141,7 +141,7 @@ Result<std::vector<std::string>> RecoverInto(const RecoverOptions& options) {
   Random& random = session->world().random();
   BackupManifest begun{.id = random.Next() | 1,
                        .cluster = view.cluster,
-                       .version = std::string(kVersion),
+                       .version = std::string(kReleaseVersion),
                        .begun_s = DateNow(),
                        .note = told,
                        .keyspaces = {}};

@@ -12,12 +12,12 @@
 #include <string_view>
 #include <utility>
 
+#include "base/release.h"
 #include "cli/common/cluster_command.h"
 #include "cli/common/command_line.h"
 #include "cli/common/exit_code.h"
 #include "client/admin_session.h"
 #include "client/process.h"
-#include "client/version.h"
 
 namespace coterie::cli {
 namespace {
@@ -83,7 +83,9 @@ Result<Bundle> CollectBundle(const ClusterChoice& cluster) {
   }
   if (bundle.files.empty()) return std::unexpected(std::move(last));
   Json summary = Json::Object();
-  summary.Set("version", kVersion).Set("created_s", DateNow()).Set("failures", bundle.failures);
+  summary.Set("version", kReleaseVersion)
+      .Set("created_s", DateNow())
+      .Set("failures", bundle.failures);
   bundle.files["bundle.json"] = summary.ToText(true) + "\n";
   return bundle;
 }

@@ -10,13 +10,13 @@
 #include <utility>
 #include <vector>
 
+#include "base/release.h"
 #include "cli/common/command_help.h"
 #include "cli/common/command_line.h"
 #include "cli/common/exit_code.h"
 #include "cli/common/operator_commands.h"
 #include "client/listed.h"
 #include "client/process.h"
-#include "client/version.h"
 
 namespace coterie::cli {
 namespace {
@@ -182,7 +182,7 @@ std::string PageOf(const NamedCommand& command) {
   std::string out = fmt::format(
       ".TH {} 1 \"\" \"coterie {}\" \"Coterie\"\n.SH NAME\n{} \\- {}\n.SH SYNOPSIS\n.B coterie "
       "{}\n",
-      name, kVersion, Roff(name), Roff(description),
+      name, kReleaseVersion, Roff(name), Roff(description),
       command.words.empty() ? "\\fIcommand\\fR" : Roff(command.path()));
   if (command.words.empty()) out += ".SH COMMANDS\n";
   for (const Command* each : command.app->Subcommands()) {

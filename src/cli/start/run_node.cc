@@ -12,12 +12,12 @@
 #include <utility>
 
 #include "backup/worker.h"
+#include "base/release.h"
 #include "cli/common/exit_code.h"
 #include "cli/start/log_line.h"
 #include "client/process.h"
 #include "client/process_notify.h"
 #include "client/process_restart.h"
-#include "client/version.h"
 #include "node/host/descriptors.h"
 #include "node/host/memory.h"
 #include "node/host/reactor_count.h"
@@ -142,7 +142,7 @@ int EndWith(runtime::RealWorld& world, LogFormat format, const Error& why) {
 void LogStart(runtime::World& world, const node::NodeConfig& config) {
   const security::Config& security = config.security;
   world.log().Info("node", "coterie {} starts node {} of cluster {}; data in {}; peers {}; {}{}",
-                   kVersion, config.name, config.cluster, AbsolutePath(config.data_dir),
+                   kReleaseVersion, config.name, config.cluster, AbsolutePath(config.data_dir),
                    ToText(config.peer_listen),
                    security.certs.empty() ? "plain text" : "TLS with " + security.certs,
                    security.insecure ? "; insecure: unauthenticated clients are allowed" : "");

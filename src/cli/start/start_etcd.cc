@@ -6,12 +6,12 @@
 #include <string>
 #include <vector>
 
+#include "base/release.h"
 #include "cli/common/command_line.h"
 #include "cli/common/exit_code.h"
 #include "cli/config/etcd_flags.h"
 #include "cli/start/run_node.h"
 #include "client/process.h"
-#include "client/version.h"
 #include "door/etcd/etcd_door.h"
 
 namespace coterie::cli {
@@ -19,7 +19,8 @@ namespace {
 
 int StartEtcd(const std::vector<std::string>& words) {
   if (words == std::vector<std::string>{"--version"}) {
-    fmt::print("etcd Version: {}\ncoterie {}\n", door::etcd::EtcdDoorOptions().version, kVersion);
+    fmt::print("etcd Version: {}\ncoterie {}\n", door::etcd::EtcdDoorOptions().version,
+               kReleaseVersion);
     return kExitOk;
   }
   const Result<EtcdFlags> flags = FromEtcd(words, EnvironmentWith("ETCD_"));

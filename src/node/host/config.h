@@ -40,8 +40,9 @@ namespace coterie::node {
 ///      Kafka's share groups
 ///  10  records and commands that fix wrong results of version 9 (see CHANGELOG.md)
 ///  11  see base/feature.h; it is released (b8ffa85e)
-///  12  see base/feature.h; new features belong here
-inline constexpr std::uint32_t kNewestVersion = 12;
+///  12  see base/feature.h; it is released (cecd50e2)
+///  13  see base/feature.h; new features belong here
+inline constexpr std::uint32_t kNewestVersion = 13;
 static_assert(HasAllFeatures(kNewestVersion), "A feature needs a version above kNewestVersion.");
 
 inline constexpr std::uint32_t kReactorsMax = 64;

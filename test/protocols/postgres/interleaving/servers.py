@@ -2,12 +2,10 @@
 
 import contextlib
 import itertools
-import json
 import os
-import urllib.request
 from concurrent.futures import ThreadPoolExecutor
 
-from demo_cluster import TABLE_SHARDS, DemoCluster, start_flags, wait_for
+from demo_cluster import DemoCluster, wait_for
 from protocols.postgres.interleaving.player import Connection, Player
 from protocols.postgres.sql_peer import run_beside_postgres
 
@@ -39,14 +37,7 @@ class Servers(contextlib.ExitStack):
             wait_for("SQL is served", lambda host=host: Connection(host, "postgres")).socket.close()
         number = next(self.numbers)
         with Player(self.hosts, f"ours{number}") as ours, Player([os.environ["PGHOST"]], f"theirs{number}") as theirs:
-            if self.demo and TABLE_SHARDS and "--sql-table-shards" not in start_flags():
-                self._split_first_tables(ours.database)
             yield ours, theirs
-
-    def _split_first_tables(self, database):
-        """For a release that cannot do it by itself."""
-        for key in ["\1u", *(f"\1t\0\0\0{storage:c}" for storage in range(1, 17))]:
-            urllib.request.urlopen(f"http://{self.hosts[0]}:7070/keyspaces/{database}/split", json.dumps({"at": key}).encode()).close()
 
     def map(self, function, items):
         pool = ThreadPoolExecutor(WORKERS)
