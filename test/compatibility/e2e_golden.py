@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
 """Clusters that released versions stored open whole: every value is there, also after the cluster has risen to the newest version and
-restarted, and their backups restore. docs/compatibility-tests.md says how to add a version."""
+restarted, and their backups restore. LONG=1 selects the archives that `make test` leaves out.
+docs/compatibility-tests.md says how to add a version."""
 
 import contextlib
 import hashlib
@@ -21,7 +22,7 @@ from golden.loopback import isolate
 from protocols.kafka.kafka_wire import Broker, batch
 
 NEWEST = int(re.search(r"kNewestVersion = (\d+);", (HERE.parent / "src/node/host/config.h").read_text())[1])
-RELEASED = (1, 9, 10, 11)
+RELEASED = (1, 9, 10, 11, 12)
 
 
 @dataclass
@@ -129,11 +130,15 @@ class Operations(Archive):
 
 
 VERSIONS = {int(match[1]): path for path in (HERE / "golden").iterdir() if (match := re.fullmatch(r"v(\d+)\.tar\.xz", path.name))}
-LATER_RELEASES = [
-    *(Archive(VERSIONS[version]) for version in sorted(VERSIONS.keys() - {1})),
+MAIN_ARCHIVES = [
+    Archive(VERSIONS[9]),
+    Archive(VERSIONS[10]),
     V10Additions(HERE / "golden/v10-additions.tar.xz"),
     V11Additions(HERE / "golden/v11-additions.tar.xz"),
     V11Encrypted(HERE / "golden/v11-encrypted.tar.xz"),
+]
+LONG_ARCHIVES = [
+    *(Archive(VERSIONS[version]) for version in RELEASED if version >= 11),
     *(Operations(HERE / f"golden/v{version}-operations.tar.xz") for version in RELEASED if version >= 11),
 ]
 
@@ -250,9 +255,9 @@ def restores(archive):
         compare("after the restore", [*archive.stored_values(home, restored=True), *archive.continued_work(home, restored=True)])
 
 
-def tests_of_later_releases():
+def tests_of(archives):
     """They have names such as v10_additions_opens, by which the command line selects them."""
-    for archive in LATER_RELEASES:
+    for archive in archives:
         for check in (opens, restores):
             test = partial(check, archive)
             test.__name__ = f"{archive.name.replace('-', '_')}_{check.__name__}"
@@ -287,4 +292,6 @@ def every_released_version_is_stored():
 if __name__ == "__main__":
     isolate()
     signal.signal(signal.SIGTERM, lambda *_: sys.exit(1))
-    main(every_released_version_is_stored, the_first_release_opens, statistics_are_stored_from_version_11_on, *tests_of_later_releases())
+    if os.environ.get("LONG"):
+        main(*tests_of(LONG_ARCHIVES), seconds=2300)
+    main(every_released_version_is_stored, the_first_release_opens, statistics_are_stored_from_version_11_on, *tests_of(MAIN_ARCHIVES))
