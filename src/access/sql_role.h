@@ -17,6 +17,8 @@ struct SqlRole {
     kCreateDatabase = 4,
     kReplication = 8,
     kBypassRowSecurity = 16,
+    /// SQL has created it or given it LOGIN, so PUBLIC's default CONNECT counts for it.
+    kSqlLogin = 32,
   };
 
   RoleId id = 0;  ///< 0: it follows from the name (membership.h)
