@@ -2,15 +2,23 @@
 
 #include <string>
 #include <tuple>
+#include <utility>
 
 #include "base/feature.h"
 #include "door/common/testing/fake_access.h"
 #include "sql/catalog/acl.h"
 #include "sql/mutants.h"
+#include "sql/serve/sql_session.h"
+#include "sql/state/stored_settings.h"
 #include "sql/testing/bed.h"
 
 namespace coterie::sql {
 namespace {
+
+runtime::Task<void> ApplyEdit(node::AccessControl* access, node::AccessControl::Edit edit) {
+  const auto changed = co_await access->Change(std::move(edit), Instant::max());
+  EXPECT_TRUE(changed && *changed == access::Refusal::kNone);
+}
 
 /// A database with users, and a table whose policy shows the role `north` its own rows.
 struct SecuredBed : testing::Bed {
@@ -28,6 +36,24 @@ struct SecuredBed : testing::Bed {
   SecuredBed& operator=(const SecuredBed&) = delete;
   ~SecuredBed() { database().host.access = nullptr; }
 
+  /// Changes the users as another protocol would.
+  void EditUsers(node::AccessControl::Edit edit) {
+    runtime::Scope scope;
+    scope.Spawn(ApplyEdit(&users.access, std::move(edit)));
+    sim().RunFor(1s);
+  }
+  /// As `coterie user grant ROLE ACCESS postgres`.
+  void GrantKeyspace(const std::string& role, std::uint8_t access) {
+    EditUsers([=](access::Users& all) {
+      return AddGrant(all, {.role = true, .name = role},
+                      {.keyspace = "postgres", .keys = access::AllKeys(), .access = access});
+    });
+  }
+  /// The SQLSTATE of the statements if the role runs them; "": they succeed.
+  std::string StateAs(const std::string& role, const std::string& text) {
+    return Ask("SET LOCAL ROLE " + role + "; " + text).state;
+  }
+
   door::FakeAccess users{database().world()};
 };
 
@@ -41,7 +67,7 @@ TEST(StoredSettings, WaitUntilAllNodesKnowTheirNames) {
       EXPECT_EQ(db.Ask(owner + known).error, "") << owner << known;
     for (const char* added :
          {"SET WAL_SENDER_TIMEOUT = '5s'", "SET autovacuum_naptime FROM CURRENT",
-          "SET coterie.legacy_grants = off", "SET default_with_oids = off"}) {
+          "SET coterie.xmin_warning = off", "SET default_with_oids = off"}) {
       db.SetVersion(11);
       EXPECT_EQ(db.Ask(owner + added).state, "0A000") << owner << added;
       db.SetVersion(12);
@@ -150,28 +176,80 @@ TEST(RowSecurity, ReachesOlderSnapshots) {
   }
 }
 
-// What format version 11 has granted or created keeps its access, until that is revoked.
-TEST(LegacyGrants, OutliveTheUpgrade) {
+// The writers of a table from format version 11 keep their use of its sequence, as a grant that can
+// be revoked. A later writer gets none.
+TEST(OldSequences, KeepOnlyTheirWriters) {
   SecuredBed db;
   db.database().host.has_feature = [](Feature feature) { return HasFeature(11, feature); };
-  EXPECT_EQ(db.Ask("CREATE TABLE log (id serial); GRANT INSERT ON log TO north; "
-                   "CREATE TEMP TABLE own (); GRANT ALL ON DATABASE postgres TO night")
-                .error,
-            "");
+  EXPECT_EQ(db.Ask("CREATE TABLE log (id serial); GRANT INSERT ON log TO north").error, "");
+  EXPECT_EQ(db.Ask("REVOKE USAGE ON log_id_seq FROM north").state, "0A000");
   db.database().host.has_feature = [](Feature) { return true; };
-  constexpr std::string_view kInsert = "SET LOCAL ROLE north; INSERT INTO log DEFAULT VALUES";
-  constexpr std::string_view kList =
-      "SET LOCAL ROLE night; SELECT count(*) FROM information_schema.tables WHERE table_name = "
-      "'log'";
-  EXPECT_EQ(db.Ask(kInsert).error, "");
-  EXPECT_EQ(db.Ask("SET LOCAL ROLE north; TABLE own").error, "");
-  EXPECT_EQ(db.Line("SET LOCAL ROLE night; SELECT count(*) FROM note"), "3");
-  EXPECT_EQ(db.Line(kList), "1");
-  EXPECT_EQ(db.Ask("SET LOCAL ROLE night; SET coterie.legacy_grants = on").state, "42501");
-  db.Ask("REVOKE ALL ON DATABASE postgres FROM night");
-  db.Ask("SET coterie.legacy_grants = off; REVOKE USAGE ON log_id_seq FROM PUBLIC");
-  EXPECT_EQ(db.Ask(kInsert).state, "42501");
-  EXPECT_EQ(db.Line(kList), "0");
+  const std::string insert = "INSERT INTO log DEFAULT VALUES";
+  EXPECT_EQ(db.StateAs("north", insert), "");
+  EXPECT_EQ(db.Ask("GRANT INSERT ON log TO night").error, "");
+  EXPECT_EQ(db.StateAs("north", insert), "");
+  EXPECT_EQ(db.StateAs("night", insert), "42501");
+  EXPECT_EQ(db.Ask("REVOKE USAGE ON log_id_seq FROM north").error, "");
+  EXPECT_EQ(db.StateAs("north", insert), "42501");
+}
+
+// A stored value of a setting that no longer exists is neither applied nor shown.
+TEST(StoredSettings, OfEarlierReleasesAreIgnored) {
+  SecuredBed db;
+  db.EditUsers([](access::Users& all) {
+    catalog::DatabaseSecurity record;
+    catalog::DatabaseSecurity::Setting& stored = *record.add_settings();
+    stored.set_name("coterie.legacy_grants");
+    stored.set_value("on");
+    StoreDatabaseRecord(kAllDatabases, record, &all);
+    return access::Refusal::kNone;
+  });
+  SqlSession session(db.database(), {.user = "postgres", .database = "postgres"});
+  ApplyStoredSettings(session.state());
+  EXPECT_TRUE(session.TakeTold().notices.empty());
+  EXPECT_EQ(db.Line("SELECT count(*) FROM pg_db_role_setting"), "0");
+  EXPECT_EQ(db.Ask("ALTER ROLE ALL RESET coterie.legacy_grants").error, "");
+}
+
+// Policies bind a role that has the keyspace, and without `admin` it cannot get around them.
+TEST(RowSecurity, BindsHoldersOfTheKeyspace) {
+  SecuredBed db;
+  db.Ask("CREATE VIEW v AS SELECT 1 AS n; CREATE TABLE plain (n int)");
+  const std::string count = "SET LOCAL ROLE night; SELECT count(*) FROM note";
+  db.GrantKeyspace("night", access::kRead);
+  EXPECT_EQ(db.Line(count), "0");
+  db.GrantKeyspace("night", access::kWrite);
+  EXPECT_EQ(db.Line(count), "0");
+  EXPECT_EQ(db.StateAs("night", "INSERT INTO plain VALUES (1); CREATE TABLE own (id serial)"), "");
+  for (const char* text :
+       {"ALTER TABLE note DISABLE ROW LEVEL SECURITY", "DROP POLICY own ON note", "TRUNCATE note",
+        "ALTER TABLE note OWNER TO night", "ALTER TABLE own OWNER TO postgres",
+        "CREATE OR REPLACE VIEW v AS SELECT n FROM note",
+        "CREATE MATERIALIZED VIEW m WITH (inline) AS SELECT count(*) FROM note"}) {
+    EXPECT_EQ(db.StateAs("night", text), "42501") << text;
+  }
+  db.Ask("ALTER TABLE note DISABLE ROW LEVEL SECURITY");
+  EXPECT_EQ(db.StateAs("night", "ALTER TABLE note ENABLE ROW LEVEL SECURITY"), "");
+  EXPECT_EQ(db.StateAs("night", "DROP TABLE plain"), "42501");
+  db.GrantKeyspace("night", access::kAdmin);
+  EXPECT_EQ(db.StateAs("night", "DROP TABLE plain"), "");
+  EXPECT_EQ(db.Line(count), "0");
+  db.Ask("ALTER ROLE night BYPASSRLS");
+  EXPECT_EQ(db.Line(count), "3");
+}
+
+// A REVOKE that a grant on the keyspace would override fails, and names that grant.
+TEST(Revoke, FailsIfItHasNoEffect) {
+  SecuredBed db;
+  db.GrantKeyspace("north", access::kRead);
+  const testing::Seen refused = db.Ask("REVOKE ALL ON note FROM north");
+  EXPECT_EQ(refused.state, "2BP01");
+  EXPECT_EQ(refused.detail, "It has read on keyspace \"postgres\".");
+  EXPECT_EQ(db.Ask("REVOKE INSERT ON note FROM north").error, "");
+  EXPECT_EQ(db.Ask("REVOKE CONNECT ON DATABASE postgres FROM PUBLIC").error, "");
+  EXPECT_EQ(db.Ask("REVOKE CONNECT ON DATABASE postgres FROM north").state, "2BP01");
+  EXPECT_EQ(db.Ask("REVOKE ALL ON DATABASE postgres FROM north").error, "");
+  EXPECT_EQ(db.Ask("REVOKE ALL ON note FROM north").error, "");
 }
 
 // An inline view has all rows of its table, so it cannot be read once its owner may not see them.
@@ -187,23 +265,19 @@ TEST(RowSecurity, ClosesInlineViewsOfFormerOwners) {
   EXPECT_EQ(db.Ask("SET ROLE north; TABLE v").state, "42501");
 }
 
-// What a role has created with ALL on the database keeps working without that role.
-TEST(Ownership, OutlivesRolesWithTheWholeDatabase) {
+// A view has the current privileges of its owner, whatever that had when it created the view.
+TEST(Ownership, OfAViewDoesNotOutliveAGrant) {
   SecuredBed db;
-  EXPECT_EQ(db.Ask("CREATE ROLE maker; GRANT ALL ON DATABASE postgres TO maker").error, "");
-  EXPECT_EQ(db.Ask("SET ROLE maker; CREATE TABLE made (id serial); CREATE VIEW ids AS SELECT id "
-                   "FROM note; RESET ROLE; GRANT SELECT ON ids TO night")
-                .error,
-            "");
+  db.Ask("CREATE ROLE maker; CREATE TABLE pay (n int)");
+  db.GrantKeyspace("maker", access::kRead | access::kWrite);
+  EXPECT_EQ(db.StateAs("maker", "CREATE VIEW v AS TABLE pay; GRANT SELECT ON v TO night"), "");
+  EXPECT_EQ(db.StateAs("night", "TABLE v"), "");
   EXPECT_EQ(db.Ask("REVOKE ALL ON DATABASE postgres FROM maker").error, "");
-  db.Ask("SET ROLE night");
-  EXPECT_EQ(db.Line("SELECT count(*) FROM ids"), "3");
-  db.Ask("SET ROLE maker");
-  EXPECT_EQ(db.Ask("SELECT count(*) FROM ids").state, "42501");
-  db.Ask("RESET ROLE");
-  EXPECT_EQ(db.Ask("DROP ROLE maker").error, "");
-  db.Ask("SET ROLE night");
-  EXPECT_EQ(db.Line("SELECT count(*) FROM ids"), "3");
+  for (const char* role : {"night", "maker", "postgres"})
+    EXPECT_EQ(db.StateAs(role, "TABLE v"), "42501") << role;
+  EXPECT_EQ(db.Ask("DROP ROLE maker").state, "2BP01");
+  EXPECT_EQ(db.Ask("REASSIGN OWNED BY maker TO postgres; DROP ROLE maker").error, "");
+  EXPECT_EQ(db.StateAs("night", "TABLE v"), "");
 }
 
 // Before format version 11, grants are on keys and nothing new is stored. Those grants count

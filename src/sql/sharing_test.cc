@@ -201,6 +201,8 @@ TEST(Rights, AreTheClustersGrants) {
                     "has_table_privilege('t', 'insert')"),
             "t,f");
   db.Ask("GRANT SELECT, INSERT, UPDATE, DELETE ON ALL TABLES IN SCHEMA public TO reader");
+  EXPECT_EQ(db.Ask(reader, "INSERT INTO t (n) VALUES (1)").state, "42501");
+  db.Ask("GRANT USAGE ON ALL SEQUENCES IN SCHEMA public TO reader");
   EXPECT_EQ(db.Line(reader, "INSERT INTO t (n) VALUES (1) RETURNING id"), "1");
   db.Ask("REVOKE ALL ON t, other FROM reader");
   EXPECT_EQ(db.Ask(reader, "DELETE FROM t").state, "42501");
@@ -232,14 +234,14 @@ TEST(Rights, AreWhatPrivilegeFunctionsAnswer) {
       {"pg_has_role(rolname, 'staff', 'MEMBER')", "t;f;f;t;t"},
       {"pg_has_role(oid, 'postgres', 'usage')", "f;f;f;t;f"},
       {"pg_has_role('ann', oid, 'usage')", "t;f;f;f;t"},
-      {"has_database_privilege(rolname, 'postgres', 'connect')", "t;f;t;t;t"},
+      {"has_database_privilege(rolname, 'postgres', 'connect')", "t;t;t;t;t"},
       {"has_database_privilege(oid, 5, 'create')", "f;f;t;t;f"},
-      {"has_schema_privilege(rolname, 'public', 'create')", "f;f;t;t;f"},
+      {"has_schema_privilege(rolname, 'public', 'create')", "f;f;f;t;f"},
       {"has_schema_privilege(rolname, 'public', 'create, usage')", "t;t;t;t;t"},
-      {"has_column_privilege(rolname, 't', 'n', 'select')", "t;f;t;t;t"},
-      {"has_any_column_privilege(oid, 't'::regclass, 'update')", "f;f;t;t;f"},
-      {"has_sequence_privilege(rolname, 's', 'usage')", "t;f;t;t;f"},
-      {"has_table_privilege(rolname, 't', 'select with grant option')", "f;f;t;t;f"},
+      {"has_column_privilege(rolname, 't', 'n', 'select')", "t;f;f;t;t"},
+      {"has_any_column_privilege(oid, 't'::regclass, 'update')", "f;f;f;t;f"},
+      {"has_sequence_privilege(rolname, 's', 'usage')", "t;f;f;t;f"},
+      {"has_table_privilege(rolname, 't', 'select with grant option')", "f;f;f;t;f"},
       {"has_table_privilege(rolname, 'pg_class', 'select')", "t;t;t;t;t"}};
   for (const auto& [call, answer] : kAnswers)
     EXPECT_EQ(db.Line(fmt::format(

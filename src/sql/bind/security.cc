@@ -20,7 +20,6 @@
 #include "sql/parse/parser.h"
 #include "sql/scoped_assign.h"
 #include "sql/state/binding_scope.h"
-#include "sql/state/legacy_grants.h"
 #include "sql/state/object_rights.h"
 #include "sql/state/rights.h"
 
@@ -58,7 +57,7 @@ SqlError RowSecurityIsOff(const Table& table, const Actor& actor) {
   SqlError error{.state = "42501"};
   error.message = fmt::format(
       "query would be affected by row-level security policy for table \"{}\"", table.name());
-  if (actor.Owns(OwnerOf(table.stored.security()))) {
+  if (actor.roles.contains(OwnerOf(table.stored.security()))) {
     error.hint =
         "To disable the policy for the table's owner, use ALTER TABLE NO FORCE ROW LEVEL SECURITY.";
   }
@@ -115,7 +114,7 @@ void Binder::EnterView(const Table& view, const Binder& outer) {
   // Any role can replace a view that belongs to the session, so that gives no rights to its tables.
   const bool invoker = BelongsToSession(view) || IsViewOptionOn(view.stored, kSecurityInvoker);
   view_schema_ = invoker ? 0 : view.stored.schema();
-  authority_ = {.role = invoker ? kCurrentRole : ActingOwnerOf(session_, view.stored.security()),
+  authority_ = {.role = invoker ? kCurrentRole : OwnerOf(view.stored.security()),
                 .expanding = outer.authority_.expanding};
   if (invoker || context_->names->bound() != nullptr) return;
   if (view.oid() < kFirstUserOid) {
@@ -138,16 +137,13 @@ RoleId Binder::RoleFor(const Table& relation, const PgQuery__RangeVar& name) con
 
 SqlStatus Binder::UseRelation(const Table& relation, const PgQuery__RangeVar& name,
                               Privileges needed) {
-  if (relation.oid() == kPgLargeObject && authority_.role == kCurrentRole &&
+  if (IsRestrictedSystemTable(relation) && authority_.role == kCurrentRole &&
       context_->names->bound() == nullptr)
     return CheckAnyPrivilege(session_, relation, privilege::kSelect);
   if (relation.oid() < kFirstUserOid) return {};
   uses_[relation.oid()].Of(RoleFor(relation, name)).privileges |= needed;
   if (session_.bind_trace != nullptr) return {};
   WarnOfPastPrivileges(session_, relation.oid(), relation.name());
-  // Whether a write also reads columns is not known yet.
-  if (authority_.role == kCurrentRole)
-    WarnOfSessionAccess(session_, relation, privilege::kSelect | needed);
   return {};
 }
 
@@ -211,10 +207,7 @@ SqlResult<PolicyConditions> Binder::BindPolicies(const TablePtr& table, ColumnId
   if (!table->stored.row_security() || session_.bind_trace != nullptr) return PolicyConditions();
   const ActorPtr actor =
       authority_.role == kCurrentRole ? CurrentActor(session_) : ActorOf(session_, authority_.role);
-  const PolicyScope scope = PolicyScopeOf(*actor, *table);
-  if (scope == PolicyScope::kNone ||
-      (scope == PolicyScope::kWrites && command == privilege::kSelect))
-    return PolicyConditions();
+  if (PolicyScopeOf(*actor, *table) == PolicyScope::kNone) return PolicyConditions();
   if (!CurrentRoles(session_).row_security)
     return std::unexpected(RowSecurityIsOff(*table, *actor));
   uses_[table->oid()].has_policies = true;

@@ -8,6 +8,7 @@
 #include "sql/catalog/extension_members.h"
 #include "sql/catalog/layout.h"
 #include "sql/catalog/row_types.h"
+#include "sql/catalog/withdrawn_settings.h"
 #include "sql/types/texts.h"
 #include "sql/types/type.h"
 
@@ -122,6 +123,9 @@ bool Catalog::Load(const std::string& record) {
   } else if (entry.has_domain()) {
     Enter(std::make_shared<const catalog::Domain>(std::move(*entry.mutable_domain())));
   } else if (entry.has_function()) {
+    auto& settings = *entry.mutable_function()->mutable_settings();
+    const auto is_withdrawn = [](const auto& one) { return IsWithdrawnSetting(one.name()); };
+    settings.erase(std::remove_if(settings.begin(), settings.end(), is_withdrawn), settings.end());
     Enter(std::make_shared<const catalog::Function>(std::move(*entry.mutable_function())));
   } else if (entry.has_extension()) {
     Enter(std::move(*entry.mutable_extension()));

@@ -58,8 +58,14 @@ inline bool BelongsToSession(const Table& relation) {
   return BelongsToSession(relation.stored.schema(), relation.stored.security());
 }
 
-/// The only system table that PUBLIC may not read. The others hold nothing confidential.
 inline constexpr Oid kPgLargeObject = 2613;
+/// Whether it is one of the system tables that PUBLIC may not read.
+inline bool IsRestrictedSystemTable(const Table& relation) {
+  if (relation.oid() >= kFirstUserOid) return false;
+  const std::string_view name = relation.name();
+  return relation.oid() == kPgLargeObject || name == "pg_authid" || name == "pg_shadow" ||
+         name == "pg_statistic" || name == "pg_statistic_ext_data";
+}
 
 AclKind AclKindOf(const Table& relation);
 /// "table", "view", "materialized view", "sequence" or "type".

@@ -18,7 +18,6 @@
 #include "sql/run/inserter.h"
 #include "sql/run/open_plan.h"
 #include "sql/state/binding_scope.h"
-#include "sql/state/legacy_grants.h"
 #include "sql/state/object_rights.h"
 #include "sql/state/rights.h"
 #include "sql/types/type.h"
@@ -342,7 +341,7 @@ Task<SqlStatus> Definer::CreateSchema(const PgQuery__CreateSchemaStmt* s) {
   schema.set_oid(name == "public" ? kPublic : catalog_->NewOid());
   schema.set_name(name);
   schema.set_owner(kPostgresRole);
-  schema.set_checks_usage(!UsesAllLegacyGrants(session_));
+  schema.set_checks_usage(HasExactGrants(session_));
   COT_CO_TRY(Store(std::move(schema)));
   if (s->n_schema_elts == 0) co_return SqlStatus();
   const std::string path = session_.settings.Get("search_path");

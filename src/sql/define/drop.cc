@@ -12,7 +12,6 @@
 #include "sql/define/definer.h"
 #include "sql/define/statements.h"
 #include "sql/guard.h"
-#include "sql/state/legacy_grants.h"
 #include "sql/state/rights.h"
 #include "sql/types/extensions/extension.h"
 
@@ -231,7 +230,6 @@ SqlResult<std::vector<Oid>> Definer::TruncatedTables(const PgQuery__TruncateStmt
   std::set<Oid> seen;
   const auto add = [&](const TablePtr& table, bool descends) -> SqlStatus {
     COT_TRY(CheckAnyPrivilege(session_, *table, privilege::kTruncate));
-    WarnOfSessionAccess(session_, *table, privilege::kTruncate);
     for (const TablePtr& one :
          descends ? TableAndDescendants(*catalog_, table) : std::vector{table}) {
       if (seen.insert(one->oid()).second) out.push_back(one->oid());

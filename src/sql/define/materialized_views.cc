@@ -107,9 +107,7 @@ Task<SqlResult<std::uint64_t>> Definer::Populate(Oid oid) {
   Show();
   const TablePtr view = catalog_->Find(oid);
   // The owner chose the functions that the query calls, so it runs with the owner's privileges.
-  catalog::Security acting;
-  acting.set_owner(ActingOwnerOf(session_, view->stored.security()));
-  const UserSwitch owner(session_, acting, /*restricted=*/true);
+  const UserSwitch owner(session_, view->stored.security(), /*restricted=*/true);
   Binder binder = NewBinder();
   COT_CO_ASSIGN(const Query query, binder.BindView(*view));
   COT_CO_TRY(CheckRights(session_, binder.uses(), binder.locks()));

@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <optional>
 #include <string>
 #include <utility>
 
@@ -15,7 +16,6 @@
 #include "sql/serve/database_options.h"
 #include "sql/serve/grant_checks.h"
 #include "sql/state/key_grants.h"
-#include "sql/state/legacy_grants.h"
 #include "sql/state/object_rights.h"
 #include "sql/state/rights.h"
 #include "sql/state/stored_settings.h"
@@ -37,13 +37,16 @@ SqlStatus CheckDatabaseFlags(const SessionState& session, const DatabaseOptions&
   return CheckHasDatabaseOptions(session, "IS_TEMPLATE or ALLOW_CONNECTIONS");
 }
 
-/// Stores what pg_database shows. `locale`: that of a new database.
+/// Stores what pg_database shows. `locale`: only of a new database.
 RoleChange DatabaseRecordChange(const std::string& database, const DatabaseOptions& options,
-                                const catalog::Locale& locale = {}) {
+                                const std::optional<catalog::Locale>& locale = std::nullopt) {
   return {.what = "", .make = [database, options, locale](access::Users& users) {
             catalog::DatabaseSecurity record = DatabaseSecurityIn(users, database);
-            if (locale.c_ctype()) record.set_c_ctype(true);
-            if (!locale.icu().empty()) record.set_icu_locale(locale.icu());
+            if (locale) {
+              record.set_admits_public(true);
+              record.set_c_ctype(locale->c_ctype());
+              record.set_icu_locale(locale->icu());
+            }
             if (options.is_template) record.set_is_template(*options.is_template);
             if (options.allows_connections)
               record.set_refuses_connections(!*options.allows_connections);
@@ -122,8 +125,8 @@ SqlStatus CheckDatabaseStatement(SqlSession& session, std::string_view tag) {
 /// The keyspaces of other protocols are created when they are first used, and their creator would
 /// own what those protocols store.
 bool IsReservedKeyspace(std::string_view name) {
-  return name == "main" || name == "streams" || name == "eventstore" || name.starts_with("redis") ||
-         name.starts_with("coterie");
+  return name == "main" || name == "streams" || name == "eventstore" || name == "sagas" ||
+         name == "live-views" || name.starts_with("redis") || name.starts_with("coterie");
 }
 
 SqlStatus CheckMayCreateDatabase(const SessionState& session, std::string_view name, RoleId owner) {
@@ -138,13 +141,10 @@ SqlStatus CheckMayDropDatabase(const SessionState& session, const std::string& n
   const ActorPtr actor = ClusterActor(session);
   const access::Rights* const rights = RightsOf(session, *actor);
   const RoleId owner = OwnerOf(DatabaseSecurityIn(VisibleUsers(session), name).security());
-  if (rights == nullptr || rights->AllowsAll(access::kAdmin, name) ||
-      (actor->roles.contains(owner) && actor->Has(access::SqlRole::kCreateDatabase))) {
+  if (rights == nullptr || rights->AllowsAll(access::kAdmin, name) || actor->roles.contains(owner))
     return {};
-  }
-  return Refuse(
-      "42501",
-      "permission denied: DROP DATABASE needs the admin permission, or an owner with CREATEDB");
+  COT_TRY(CheckDatabaseExists(session, name));
+  return DenyOwnership("database", name);
 }
 
 SqlStatus CheckMayRenameDatabase(const SessionState& session, const std::string& from,
@@ -175,39 +175,32 @@ bool ListsConnect(const catalog::Acl& acl, RoleId role) {
   return (HeldBy({role}, acl, kBootstrapRole).privileges & privilege::kConnect) != 0;
 }
 
-/// CONNECT and a legacy ALL are grants on keys, which the front ends and other protocols know too.
+/// CONNECT is also a grant on a key, which the front ends know. REVOKE ALL also removes read,write
+/// on the keyspace, which pg_database shows as ALL.
 SqlStatus GrantOnDatabase(SessionState& session, const GrantClause& clause,
                           const std::string& name) {
   const ActorPtr actor = ClusterActor(session);
-  const bool legacy = UsesLegacyGrants(session);
   const Privileges privileges = clause.On(AclKind::kDatabase);
-  // A grant on keys may precede its keyspace.
-  if (!actor->administers || !legacy || (privileges & privilege::kConnect) == 0)
-    COT_TRY(CheckDatabaseExists(session, name));
+  COT_TRY(CheckDatabaseExists(session, name));
   const catalog::Security before =
       Explicit(DatabaseSecurityIn(VisibleUsers(session), name).security(), AclKind::kDatabase);
   const bool as_owner = actor->administers || actor->roles.contains(before.owner());
-  const bool whole = clause.all && as_owner && (legacy || !clause.is_grant) &&
-                     (actor->administers || HasAllOfDatabase(*RightsOf(session, *actor), name));
   const bool takes = !clause.is_grant && !clause.grant_option;
-  GrantClause listed = clause;
-  for (const RoleId grantee : clause.grantees) {
-    if (clause.all && clause.is_grant) WarnOfDatabaseGrant(session, name, grantee, whole);
-    if (!whole || (clause.is_grant ? grantee == kPublicRoleId : !takes)) continue;
-    EditGrantOnKeys(session, grantee, DatabaseGrant(name), clause.is_grant);
-    if (clause.is_grant && !clause.grant_option) std::erase(listed.grantees, grantee);
+  if (takes && clause.all && as_owner &&
+      (actor->administers || HasAllOfDatabase(*RightsOf(session, *actor), name))) {
+    for (const RoleId grantee : clause.grantees)
+      EditGrantOnKeys(session, grantee, DatabaseGrant(name), /*is_grant=*/false);
   }
   catalog::Acl after = before.acl();
   COT_TRY(ApplyGrantClause(
-      session, *actor, as_owner, listed, privileges,
+      session, *actor, as_owner, clause, privileges,
       {.kind = AclKind::kDatabase, .owner = before.owner(), .word = "database", .name = name},
       &after));
   ChangeDatabaseAcl(session, name, before.acl(), after);
   const Privileges options = HeldBy(actor->roles, before.acl(), before.owner()).grantable;
   if ((privileges & (as_owner ? privileges : options) & privilege::kConnect) == 0) return {};
-  RoleSet concerned(listed.grantees.begin(), listed.grantees.end());
-  if (takes && as_owner && !UsesAllLegacyGrants(session))
-    CloseDatabaseToGuests(session, name, concerned);
+  RoleSet concerned(clause.grantees.begin(), clause.grantees.end());
+  if (takes && as_owner) CloseDatabaseToGuests(session, name, concerned);
   if (!as_owner && !clause.is_grant) concerned.clear();
   for (const catalog::AclItem& item : before.acl().items()) {
     if (!clause.is_grant && ListsConnect(before.acl(), item.grantee()))
@@ -218,20 +211,6 @@ SqlStatus GrantOnDatabase(SessionState& session, const GrantClause& clause,
       EditGrantOnKeys(session, role, ConnectGrant(name), clause.is_grant);
   }
   return {};
-}
-
-/// Its tables may have policies that were meant for the grantee.
-void WarnOfRowSecurity(SessionState& session, const std::string& name) {
-  if (name != session.start.database || !GivesKeyspace(session, name)) return;
-  for (const auto& [oid, table] : session.catalog->tables()) {
-    if (!table->stored.row_security() || table->stored.force_row_security()) continue;
-    SqlError warning{.state = "01000"};
-    warning.message = fmt::format(
-        "ALL on a database exempts a role from row-level security, such as that of \"{}\"",
-        table->name());
-    warning.hint = "Grant CONNECT, CREATE and TEMPORARY instead.";
-    return session.Notice("WARNING", std::move(warning));
-  }
 }
 
 void AuditDatabase(const SessionState& session, std::string_view tag, std::string_view name,
@@ -277,13 +256,9 @@ Task<SqlStatus> CreateDatabase(SqlSession* session, const PgQuery__CreatedbStmt*
   }
   SqlStatus done = co_await BeginDatabaseStatement(session, "CREATE DATABASE");
   if (done) done = CheckMayCreateDatabase(state, s->dbname, owner);
-  // The keyspace of a copy would let its owner read every table of the template.
-  const std::string source = ChooseTemplate(state, options.source).value_or(options.source);
-  const bool with_keyspace =
-      source.empty() ? UsesLegacyGrants(state) : GivesKeyspace(state, source);
   if (done) done = co_await CreateWithOptions(&state, s->dbname, options);
   AuditDatabase(state, "CREATE DATABASE", s->dbname, done);
-  if (done && owner != kPublicRoleId) SetDatabaseOwner(state, s->dbname, owner, with_keyspace);
+  if (done && owner != kPublicRoleId) SetDatabaseOwner(state, s->dbname, owner);
   co_return done;
 }
 
@@ -341,45 +316,18 @@ SqlStatus ChangeDatabaseOwner(SessionState& session, const PgQuery__AlterOwnerSt
   const bool may_give = actor->roles.contains(from) &&
                         actor->Has(access::SqlRole::kCreateDatabase) &&
                         IsMemberOf(session, *actor, to);
-  if (!actor->administers && !may_give) {
-    // Between roles that have ALL on it, earlier releases accepted this and recorded nothing.
-    const access::Rights* const theirs = RightsOf(session, *ActorOf(session, to));
-    const bool has_all = HasAllOfDatabase(*RightsOf(session, *actor), name) &&
-                         (theirs == nullptr || HasAllOfDatabase(*theirs, name));
-    if (!has_all) return DenyOwnership("database", name);
-    if (from != to) {
-      session.Notice("WARNING", {.state = "01007",
-                                 .message = fmt::format("the owner of database \"{}\" stays, since "
-                                                        "changing it needs the admin permission",
-                                                        name)});
-    }
-    return {};
-  }
-  SetDatabaseOwner(session, name, to, GivesKeyspace(session, name));
-  const access::Users& users = VisibleUsers(session);
-  for (const auto& [other, user] : users.users) {
-    const access::Rights rights(users, user);
-    if (other == RoleNameOf(session, to) || rights.root() || !HasAllOfDatabase(rights, name))
-      continue;
-    session.Notice("WARNING",
-                   {.state = "01006",
-                    .message = fmt::format(
-                        "\"{}\" keeps ALL on database \"{}\" until it is revoked", other, name)});
-  }
+  if (from == to && HasOwnership(session)) return {};
+  if (!actor->administers && !may_give) return DenyOwnership("database", name);
+  SetDatabaseOwner(session, name, to);
   return {};
 }
 
 SqlStatus GrantOnDatabases(SessionState& session, const PgQuery__GrantStmt& s) {
   COT_ASSIGN(const GrantClause clause,
              ReadGrantClause(s, session, AllPrivilegesOf(AclKind::kDatabase), "database"));
-  const bool to_roles =
-      std::ranges::any_of(clause.grantees, [](RoleId role) { return role >= kFirstUserOid; });
-  for (const Node* node : COT_NODES(&s, objects)) {
-    const std::string name(WordOf(node));
-    COT_TRY(GrantOnDatabase(session, clause, name));
-    if (clause.is_grant && clause.all && to_roles) WarnOfRowSecurity(session, name);
-  }
-  return clause.is_grant || clause.grant_option ? SqlStatus() : WarnOfKeptPrivileges(s, session);
+  for (const Node* node : COT_NODES(&s, objects))
+    COT_TRY(GrantOnDatabase(session, clause, std::string(WordOf(node))));
+  return clause.is_grant || clause.grant_option ? SqlStatus() : CheckRevokedOnDatabases(s, session);
 }
 
 }  // namespace coterie::sql

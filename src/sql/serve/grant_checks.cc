@@ -36,6 +36,7 @@ struct GrantTarget {
 
 struct Grantee {
   std::string name;
+  RoleId id = kPublicRoleId;
   bool is_public = false;
   access::Rights own;  ///< without those of its roles and of PUBLIC
 };
@@ -140,6 +141,7 @@ SqlResult<std::vector<Grantee>> GranteesOf(const PgQuery__GrantStmt& s, const ac
     one.name = "PUBLIC";
     if (!one.is_public) {
       COT_ASSIGN(one.name, RoleNameOf(*node->role_spec, session));
+      COT_ASSIGN(one.id, RoleIdOf(session, one.name));
     }
     const std::string_view key = one.is_public ? access::kPublicRole : std::string_view(one.name);
     access::User alone;
@@ -161,41 +163,54 @@ SqlStatus CheckRevokedOnRelations(const PgQuery__GrantStmt& s, const std::vector
       const Privileges kept =
           PrivilegesByKeys(grantee.own, session.start.database, *target.relation);
       if ((kept & target.privileges) != 0)
-        WarnOfKeyspaceGrant(session, grantee.name, target.relation->name());
+        return RefuseOverriddenRevoke(session, grantee.id, session.start.database,
+                                      target.relation->name());
     }
   }
   return {};
 }
 
-/// A user who may connect only because of a grant on something in the database; "": there is none.
-std::string FindImplicitGuest(const access::Users& users, const std::string& database) {
-  const std::string connect = ConnectGrant(database).keys.begin;
-  for (const auto& [name, user] : users.users) {
-    const access::Rights rights(users, user);
-    if (rights.AllowsSome(database) && !rights.AllowsKey(access::kRead, database, connect))
-      return name;
+/// A privilege on a table from before format version 11 is a grant on a key, which lets its holder
+/// connect.
+SqlStatus CheckNoImpliedConnect(const access::Users& users, const std::string& database,
+                                RoleId grantee) {
+  const access::Grant connect = ConnectGrant(database);
+  const auto is_on_table = [&](const access::Grant& grant) {
+    return grant.keyspace == database && IsSqlOnlyGrant(grant) && grant != connect &&
+           grant != GuestGrant(database);
+  };
+  for (const access::Principal& one : AllPrincipals(users)) {
+    if ((grantee != kPublicRoleId && grantee != one.id()) ||
+        std::ranges::none_of(one.grants(), is_on_table) ||
+        RightsOf(users, one).AllowsKey(access::kRead, database, connect.keys.begin)) {
+      continue;
+    }
+    SqlError error{.state = "2BP01"};
+    error.message = fmt::format(
+        R"(role "{}" would keep CONNECT on database "{}" through its privileges on tables)",
+        one.name, database);
+    error.hint = "Grant CONNECT to the role first, or revoke those privileges.";
+    return std::unexpected(std::move(error));
   }
-  return "";
+  return {};
 }
 
-void WarnOfKeptOnDatabase(const PgQuery__GrantStmt& s, const std::string& database,
-                          const Grantee& grantee, SessionState& session) {
-  const bool all = s.n_privileges == 0;
-  const bool connect = NamesPrivilege(s, "connect");
-  std::string keeps;
-  if (HasAllOfDatabase(grantee.own, database) || (connect && grantee.own.AllowsSome(database))) {
-    keeps = grantee.name;
-  } else if (grantee.is_public && (all || connect)) {
-    keeps = FindImplicitGuest(VisibleUsers(session), database);
+SqlStatus CheckRevokedOnDatabase(const PgQuery__GrantStmt& s, const std::string& database,
+                                 const Grantee& grantee, const SessionState& session) {
+  if (HasAllOfDatabase(grantee.own, database))
+    return RefuseOverriddenRevoke(session, grantee.id, database, database);
+  const access::Users& users = VisibleUsers(session);
+  const HeldPrivileges listed =
+      HeldBy({grantee.id, kPublicRoleId}, DatabaseSecurityIn(users, database).security(),
+             AclKind::kDatabase);
+  // In PostgreSQL too, it keeps the CONNECT of PUBLIC or of another grantor.
+  if ((s.n_privileges > 0 && !NamesPrivilege(s, "connect")) ||
+      (HasOwnership(session) && (listed.privileges & privilege::kConnect) != 0)) {
+    return {};
   }
-  if (keeps.empty()) return;
-  SqlError warning{.state = "01006"};
-  warning.message =
-      fmt::format("{} keeps privileges on database \"{}\" through another grant", keeps, database);
-  warning.hint =
-      "Any grant in the keyspace includes CONNECT, and read,write includes all privileges. "
-      "See coterie user list.";
-  session.Notice("WARNING", std::move(warning));
+  COT_TRY(CheckNoImpliedConnect(users, database, grantee.id));
+  if (!grantee.own.AllowsSome(database)) return {};
+  return RefuseOverriddenRevoke(session, grantee.id, database, database);
 }
 
 /// CREATE comes only with ALL on the database.
@@ -225,7 +240,7 @@ SqlStatus CheckOtherObjects(const PgQuery__GrantStmt& s, const Grantee& grantee,
       if (s.is_grant) {
         COT_TRY(CheckMayCreate(s, database, grantee, users, session));
       } else {
-        WarnOfKeptOnDatabase(s, database, grantee, *session);
+        COT_TRY(CheckRevokedOnDatabase(s, database, grantee, *session));
       }
     }
     return {};
@@ -246,9 +261,7 @@ SqlStatus CheckOtherObjects(const PgQuery__GrantStmt& s, const Grantee& grantee,
         "Every user who may connect may use them. Revoke the privileges on tables instead.");
   }
   if (!HasAllOfDatabase(grantee.own, database)) return {};
-  for (const Node* node : COT_NODES(&s, objects))
-    WarnOfKeyspaceGrant(*session, grantee.name, WordOf(node));
-  return {};
+  return RefuseOverriddenRevoke(*session, grantee.id, database, WordOf(s.objects[0]));
 }
 
 SqlStatus CheckPrivilegeNames(const PgQuery__GrantStmt& s) {
@@ -328,12 +341,13 @@ SqlResult<std::vector<RoleId>> GranteeIdsOf(const PgQuery__GrantStmt& s,
 
 }  // namespace
 
-SqlStatus WarnOfKeptPrivileges(const PgQuery__GrantStmt& statement, SessionState& session) {
+SqlStatus CheckRevokedOnDatabases(const PgQuery__GrantStmt& statement,
+                                  const SessionState& session) {
   const access::Users& users = VisibleUsers(session);
   COT_ASSIGN(const std::vector<Grantee> grantees, GranteesOf(statement, users, session));
   for (const Grantee& grantee : grantees) {
     for (const Node* node : COT_NODES(&statement, objects))
-      WarnOfKeptOnDatabase(statement, std::string(WordOf(node)), grantee, session);
+      COT_TRY(CheckRevokedOnDatabase(statement, std::string(WordOf(node)), grantee, session));
   }
   return {};
 }

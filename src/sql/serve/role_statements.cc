@@ -176,17 +176,7 @@ SqlResult<RoleId> FindManagedRole(const SessionState& session, const std::string
 struct RoleDependents {
   std::vector<std::string> lines;
   bool has_privileges = false;  ///< which do not keep the role from being dropped
-  bool leaves_objects = false;  ///< which do not either
 };
-
-/// Programs that are older than owners drop roles that have created objects.
-bool PassesToSuperuser(const Catalog& catalog, const RoleReference& reference) {
-  if (reference.type != RoleReference::Type::kOwner) return false;
-  const std::optional<SecuredEntry> entry = FindSecured(catalog, reference.object);
-  const FunctionPtr routine = catalog.FindFunction(reference.object);
-  return entry && entry->security.outlives_owner() &&
-         (routine == nullptr || !routine->security_definer());
-}
 
 /// `database` "": the session's own.
 void AddRoleDependents(const Catalog& catalog, RoleId role, std::string_view database,
@@ -194,10 +184,6 @@ void AddRoleDependents(const Catalog& catalog, RoleId role, std::string_view dat
   constexpr std::size_t kLinesMax = 100;
   ForEachRoleReference(catalog, [&](const RoleReference& one) {
     if (one.role != role || one.object >= kFirstTemporaryOid) return;
-    if (PassesToSuperuser(catalog, one)) {
-      out->leaves_objects = true;
-      return;
-    }
     out->has_privileges = out->has_privileges || one.is_simple_grant;
     if (one.is_simple_grant || out->lines.size() >= kLinesMax) return;
     std::string line = fmt::format("{} {} {}",
@@ -241,7 +227,7 @@ SqlStatus CheckRoleIsUnused(SessionState& session, RoleId role, const std::strin
     AddRoleDependents(*catalog, role, database, &dependents);
   for (const std::string& database : session.database.host.databases()) {
     if (DatabaseSecurityIn(VisibleUsers(session), database).security().owner() == role)
-      dependents.leaves_objects = true;
+      dependents.lines.push_back(fmt::format("owner of database {}", database));
   }
   if (!dependents.lines.empty()) {
     SqlError error{.state = "2BP01"};
@@ -249,11 +235,6 @@ SqlStatus CheckRoleIsUnused(SessionState& session, RoleId role, const std::strin
         fmt::format("role \"{}\" cannot be dropped because some objects depend on it", name);
     error.detail = fmt::format("{}", fmt::join(dependents.lines, "\n"));
     return std::unexpected(std::move(error));
-  }
-  if (dependents.leaves_objects) {
-    session.Notice("NOTICE",
-                   {.state = "00000",
-                    .message = fmt::format("the objects of role \"{}\" pass to postgres", name)});
   }
   if (dependents.has_privileges) {
     session.Notice("NOTICE",
@@ -275,6 +256,7 @@ SqlStatus CreateRole(SessionState& session, const PgQuery__CreateRoleStmt& s) {
   COT_TRY(CheckNewRoleName(session, name));
   if (!options.login) options.login = s.stmt_type == PG_QUERY__ROLE_STMT_TYPE__ROLESTMT_USER;
   if (name == access::kRoot && *options.login) options.superuser = true;
+  if (HasOwnership(session)) options.set |= SqlRole::kSqlLogin;
   // The transaction may store the id in the catalog, so it cannot be drawn at the commit.
   runtime::World& world = session.database.world();
   const RoleId id = HasOwnership(session)
@@ -304,6 +286,7 @@ SqlStatus AlterRole(SessionState& session, const PgQuery__AlterRoleStmt& s) {
   }
   COT_ASSIGN(const RoleId id, FindManagedRole(session, name));
   COT_TRY(CheckMaySetOptions(session, options));
+  if (options.login.value_or(false) && HasOwnership(session)) options.set |= SqlRole::kSqlLogin;
   const ActorPtr target = ActorOf(session, id);
   if (target->administers && !target->superuser &&
       (options.cleared & (SqlRole::kCreateDatabase | SqlRole::kCreateRole)) != 0) {

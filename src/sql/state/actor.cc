@@ -10,14 +10,13 @@
 #include "node/access/access_control.h"
 #include "sql/catalog/secured.h"
 #include "sql/state/key_grants.h"
+#include "sql/state/logins.h"
 
 namespace coterie::sql {
 
 namespace {
 
 constexpr std::string_view kBootstrapName = "postgres";
-/// Stands for a role that had ALL on the database, and has lost it or was removed.
-constexpr RoleId kFormerDatabaseOwner = 11;
 
 const access::Users& CommittedUsers(const SessionState& session) {
   static const access::Users no_users;
@@ -29,12 +28,26 @@ bool HasPendingChanges(const RoleState& roles) {
   return !roles.changes.empty() && roles.changes.back().serial != 0;
 }
 
+/// By the newest catalog that has committed, so that an old snapshot does not escape the answer.
+bool HasRowSecurity(const SessionState& session) {
+  const Catalog& catalog = *session.database.catalog();
+  session.roles.actors_catalog = catalog.version();
+  for (const auto& [oid, table] : catalog.tables()) {
+    if (table->stored.row_security()) return true;
+  }
+  return false;
+}
+
+/// Requires: it has its attributes.
 void NoteRights(const SessionState& session, const access::Rights& rights, Actor* actor) {
   const std::string& keyspace = session.database.keyspace();
   actor->superuser = actor->unrestricted = rights.root();
   actor->administers = rights.administers();
   actor->has_database = HasAllOfDatabase(rights, keyspace);
   actor->reads_database = rights.AllowsAll(access::kRead, keyspace);
+  const bool exempt =
+      actor->Has(access::SqlRole::kBypassRowSecurity) || rights.AllowsAll(access::kAdmin, keyspace);
+  actor->owns_by_keyspace = actor->has_database && (exempt || !HasRowSecurity(session));
 }
 
 /// The role itself, the roles that it reaches, and pg_database_owner if the owner is among them.
@@ -63,7 +76,6 @@ Actor MakeActor(const SessionState& session, RoleId role) {
   actor.rights = std::make_shared<const access::Rights>(
       principal ? RightsOf(users, *principal) : access::Rights(users, access::User()));
   NoteRights(session, *actor.rights, &actor);
-  if (role == kFormerDatabaseOwner) actor.has_database = actor.reads_database = true;
   return actor;
 }
 
@@ -76,10 +88,15 @@ ActorPtr PowerlessActor(std::string name) {
 ActorPtr MakeLoginActor(const SessionState& session) {
   const std::string& name = session.start.user;
   const access::Rights* const rights = session.start.rights ? session.start.rights() : nullptr;
-  // Such a login may be of an earlier user of the same name.
-  if (rights != nullptr && !rights->AllowsSome(session.database.keyspace()))
-    return PowerlessActor(name);
   const RoleId id = FindRoleId(session, name).value_or(kPublicRoleId);
+  const RoleId admitted = session.roles.login_role;
+  // The role was dropped or renamed, and another may have its name.
+  if (admitted != 0 && id != admitted) return PowerlessActor(name);
+  if (rights == nullptr && admitted != 0) return ActorOf(session, id);
+  if (rights != nullptr && !rights->AllowsSome(session.database.keyspace()) &&
+      !MayConnectAsPublic(VisibleUsers(session), name, session.start.database)) {
+    return PowerlessActor(name);
+  }
   Actor actor = MakeActor(
       session, rights != nullptr && id == kBootstrapRole && !rights->root() ? kPublicRoleId : id);
   actor.name = name;
@@ -120,6 +137,10 @@ bool HasOwnership(const SessionState& session) {
   return session.database.host.has_feature(Feature::kSqlOwnership);
 }
 
+bool HasExactGrants(const SessionState& session) {
+  return session.database.host.has_feature(Feature::kSqlExactGrants);
+}
+
 SqlStatus CheckHasOwnership(const SessionState& session, std::string_view feature) {
   if (HasOwnership(session)) return {};
   return Refuse("0A000", fmt::format("{} is not supported before all nodes are upgraded", feature));
@@ -146,8 +167,10 @@ RoleState& CurrentRoles(const SessionState& session) {
     roles.row_security = settings.IsOn("row_security");
   }
   const std::uint64_t revision = UsersRevision(session);
-  if (std::exchange(roles.users_revision, revision) != revision) {
+  if (std::exchange(roles.users_revision, revision) != revision ||
+      (roles.actors_catalog && *roles.actors_catalog != session.database.catalog()->version())) {
     roles.pending = nullptr;
+    roles.actors_catalog.reset();
     roles.actors.clear();
     roles.login_actor = roles.outer_actor = nullptr;
     roles.revocations =
@@ -193,8 +216,9 @@ std::optional<RoleId> FindRoleId(const SessionState& session, std::string_view n
   for (const auto& [id, predefined] : kPredefinedRoles) {
     if (name == predefined) return id;
   }
-  // Without authentication, any name can log in, and is then the superuser's.
-  if (name == session.start.user && !users.enabled) return kBootstrapRole;
+  // Without authentication, a name that is no role's can log in, and is then the superuser's.
+  if (name == session.start.user && !users.enabled && session.roles.login_role == 0)
+    return kBootstrapRole;
   return std::nullopt;
 }
 
@@ -249,13 +273,6 @@ ActorPtr ActorOf(const SessionState& session, RoleId role) {
   return actor;
 }
 
-RoleId ActingOwnerOf(const SessionState& session, const catalog::Security& security) {
-  const RoleId owner = OwnerOf(security);
-  if (!security.outlives_owner() || ActorOf(session, owner)->has_database) return owner;
-  // The view's other readers keep what its owner has lost, but the owner itself does not.
-  return CurrentActor(session)->roles.contains(owner) ? owner : kFormerDatabaseOwner;
-}
-
 ActorPtr LoginActor(const SessionState& session) {
   RoleState& roles = CurrentRoles(session);
   if (roles.login_actor == nullptr) roles.login_actor = MakeLoginActor(session);
@@ -306,12 +323,6 @@ access::Rights RightsOf(const access::Users& users, const access::Principal& pri
   access::User member;
   member.roles.emplace(principal.name);
   return {users, member};
-}
-
-access::Rights OwnRightsOf(const access::Principal& principal) {
-  access::User alone;
-  alone.grants = principal.grants();
-  return {access::Users(), alone};
 }
 
 bool IsMemberOf(const SessionState& session, const Actor& actor, RoleId role) {

@@ -23,16 +23,19 @@ struct Actor {
   RoleSet roles{};  ///< whose privileges it has, including itself
   std::uint32_t attributes = 0;
   bool superuser = false;
-  /// It has every privilege: a superuser, or any login while authentication is disabled.
+  /// It has every privilege: a superuser, or an unauthenticated login whose name is no role.
   bool unrestricted = false;
   bool administers = false;   ///< it may change the cluster's users
   bool has_database = false;  ///< by its grants, it may read and write all keys of the keyspace
   bool reads_database = false;
+  /// Its grant on the keyspace makes it the owner of every object. An owner can get around
+  /// policies, so in a database that has any, that also needs BYPASSRLS or `admin` on the keyspace.
+  bool owns_by_keyspace = false;
   /// Null: it is unrestricted, or has the rights of the login. See RightsOf.
   std::shared_ptr<const access::Rights> rights{};
 
   /// Whether it counts as the owner of every object.
-  bool owns_all() const { return unrestricted || has_database; }
+  bool owns_all() const { return unrestricted || owns_by_keyspace; }
   bool Owns(RoleId owner) const { return owns_all() || roles.contains(owner); }
   bool Has(access::SqlRole::Attribute attribute) const {
     return superuser || (attributes & attribute) != 0;
@@ -44,8 +47,8 @@ using ActorPtr = std::shared_ptr<const Actor>;
 bool HasOwnership(const SessionState& session);
 /// The same as an error: 0A000.
 SqlStatus CheckHasOwnership(const SessionState& session, std::string_view feature);
-/// Whether new grants and objects imply the access that they did before format version 12.
-bool UsesLegacyGrants(const SessionState& session);
+/// Whether all nodes know Security.exact and Schema.checks_usage.
+bool HasExactGrants(const SessionState& session);
 
 /// SessionState::roles, brought up to date with the settings and the users.
 RoleState& CurrentRoles(const SessionState& session);
@@ -78,9 +81,6 @@ ActorPtr OuterActor(const SessionState& session);
 ActorPtr LoginActor(const SessionState& session);
 /// A role that is gone has what PUBLIC has.
 ActorPtr ActorOf(const SessionState& session, RoleId role);
-/// The role whose privileges a view or a routine uses: its owner, or kFormerDatabaseOwner if an
-/// owner with Security.outlives_owner has lost ALL on the database and is not the current user.
-RoleId ActingOwnerOf(const SessionState& session, const catalog::Security& security);
 /// As CurrentActor if it is the current user, and LoginActor if it is that. Error: 42704.
 SqlResult<ActorPtr> ActorNamed(const SessionState& session, std::string_view name);
 /// Who counts for statements about roles and databases. Any user who can write the catalog's keys
@@ -90,8 +90,6 @@ ActorPtr ClusterActor(const SessionState& session);
 /// Its grants in the cluster, until the next suspension; null: it may do everything.
 const access::Rights* RightsOf(const SessionState& session, const Actor& actor);
 access::Rights RightsOf(const access::Users& users, const access::Principal& principal);
-/// Only its own grants, without those of its roles and of PUBLIC.
-access::Rights OwnRightsOf(const access::Principal& principal);
 /// Whether it may SET ROLE to the role.
 bool IsMemberOf(const SessionState& session, const Actor& actor, RoleId role);
 /// The same as an error: 42501.

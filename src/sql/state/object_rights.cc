@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 
 #include "sql/state/key_grants.h"
+#include "sql/state/logins.h"
 #include "sql/state/rights.h"
 
 namespace coterie::sql {
@@ -13,6 +14,16 @@ HeldPrivileges EverythingOf(AclKind kind) { return {AllPrivilegesOf(kind), AllPr
 
 bool HasDataRole(const Actor& actor) {
   return actor.roles.contains(kReadAllRole) || actor.roles.contains(kWriteAllRole);
+}
+
+Privileges HeldByKeys(const SessionState& session, const Actor& actor, const Table& relation) {
+  const access::Rights& rights = *RightsOf(session, actor);
+  const std::string& keyspace = session.database.keyspace();
+  const Privileges held = PrivilegesByKeys(rights, keyspace, relation);
+  // TRIGGER, TRUNCATE and REFERENCES would get around the policies.
+  const bool only_rows = relation.kind() != 'S' && rights.AllowsAll(access::kWrite, keyspace) &&
+                         (actor.has_database || relation.stored.row_security());
+  return only_rows ? held & (privilege::kSelect | privilege::kChanges) : held;
 }
 
 }  // namespace
@@ -32,7 +43,7 @@ HeldPrivileges HeldOn(const Actor& actor, const catalog::Security& security, Acl
 HeldPrivileges HeldOn(const SessionState& session, const Actor& actor, const Table& relation) {
   const AclKind kind = relation.kind() == 'S' ? AclKind::kSequence : AclKind::kTable;
   if (actor.unrestricted || BelongsToSession(relation)) return EverythingOf(kind);
-  if (relation.oid() == kPgLargeObject && !actor.reads_database &&
+  if (IsRestrictedSystemTable(relation) && !actor.reads_database &&
       !actor.roles.contains(kReadAllRole)) {
     return {};
   }
@@ -41,13 +52,12 @@ HeldPrivileges HeldOn(const SessionState& session, const Actor& actor, const Tab
   // The keyspace does not give the actual owner back a privilege that was revoked from it.
   const bool owner_has_acl =
       security.has_acl() && AclKindOf(relation) == kind && actor.roles.contains(OwnerOf(security));
-  if (actor.has_database && !owner_has_acl) return EverythingOf(kind);
+  if (actor.owns_all() && !owner_has_acl) return EverythingOf(kind);
   HeldPrivileges held = HeldBy(actor.roles, security, kind);
   if (actor.roles.contains(kReadAllRole)) held.privileges |= privilege::kSelect;
   if (actor.roles.contains(kWriteAllRole)) held.privileges |= privilege::kChanges;
-  if (const access::Rights* const rights = RightsOf(session, actor);
-      rights != nullptr && !actor.has_database)
-    held.privileges |= PrivilegesByKeys(*rights, session.database.keyspace(), relation);
+  if (!(actor.has_database && owner_has_acl) && RightsOf(session, actor) != nullptr)
+    held.privileges |= HeldByKeys(session, actor, relation);
   held.privileges &= AllPrivilegesOf(kind);
   return held;
 }
@@ -59,10 +69,35 @@ HeldPrivileges HeldOnColumn(const Actor& actor, const Table& relation, int colum
                 OwnerOf(relation.stored.security()));
 }
 
+catalog::Acl ImpliedUsageOf(const Catalog& catalog, const Table& sequence) {
+  catalog::Acl out;
+  const TablePtr table = catalog.Find(sequence.stored.sequence().owner_table());
+  if (table == nullptr || sequence.stored.security().exact()) return out;
+  const RoleId owner = OwnerOf(sequence.stored.security());
+  const auto add = [&](const catalog::Acl& acl, Privileges writes) {
+    for (const catalog::AclItem& writer : acl.items()) {
+      if ((writer.privileges() & writes) == 0 || writer.grantee() == owner) continue;
+      catalog::AclItem item;
+      item.set_grantee(writer.grantee());
+      item.set_grantor(owner);
+      item.set_privileges(privilege::kUsage);
+      MergeAclItem(item, &out);
+    }
+  };
+  add(table->stored.security().acl(), privilege::kInsert | privilege::kUpdate);
+  for (const catalog::Column& column : table->stored.columns()) {
+    // An identity column needs no privilege on its sequence.
+    if (column.sequence() == sequence.oid() && !column.identity().empty()) return {};
+    if (!column.dropped()) add(column.acl(), privilege::kInsert);
+  }
+  return out;
+}
+
 HeldPrivileges HeldOnSchema(const Actor& actor, const catalog::Schema& schema) {
   if (schema.oid() == kTemporary) return EverythingOf(AclKind::kSchema);
   HeldPrivileges held = HeldOn(actor, SecurityOf(schema), AclKind::kSchema);
   if (MayUseSchema(actor, schema)) held.privileges |= privilege::kUsage;
+  if (actor.has_database) held.privileges |= privilege::kCreate;
   return held;
 }
 
@@ -90,12 +125,15 @@ HeldPrivileges HeldOnDatabase(const SessionState& session, const Actor& actor,
                               const std::string& database) {
   const access::Rights* const rights = RightsOf(session, actor);
   if (rights == nullptr) return EverythingOf(AclKind::kDatabase);
+  const access::Users& users = VisibleUsers(session);
   HeldPrivileges held =
-      HeldBy(actor.roles, DatabaseSecurityIn(VisibleUsers(session), database).security(),
-             AclKind::kDatabase);
-  // The front ends decide who connects, and they know only grants on keys.
+      HeldBy(actor.roles, DatabaseSecurityIn(users, database).security(), AclKind::kDatabase);
+  // The front ends decide who connects, by the rules of logins.h.
   held.privileges &= ~privilege::kConnect;
-  if (rights->AllowsSome(database)) held.privileges |= privilege::kConnect;
+  const std::optional<access::Principal> principal = FindPrincipal(users, actor.id);
+  const bool of_public = principal ? IsSqlLogin(users, *principal) : !actor.roles.empty();
+  if (rights->AllowsSome(database) || (of_public && AdmitsSqlLogins(users, database)))
+    held.privileges |= privilege::kConnect;
   if (HasAllOfDatabase(*rights, database)) held.privileges = AllPrivilegesOf(AclKind::kDatabase);
   return held;
 }
@@ -163,9 +201,8 @@ SqlStatus CheckOpenSchemaCall(const SessionState& session, const catalog::Functi
 PolicyScope PolicyScopeOf(const Actor& actor, const Table& table) {
   if (!table.stored.row_security() || actor.Has(access::SqlRole::kBypassRowSecurity))
     return PolicyScope::kNone;
-  if (actor.has_database || actor.roles.contains(OwnerOf(table.stored.security())))
-    return table.stored.force_row_security() ? PolicyScope::kAll : PolicyScope::kNone;
-  return actor.reads_database ? PolicyScope::kWrites : PolicyScope::kAll;
+  const bool owns = actor.roles.contains(OwnerOf(table.stored.security()));
+  return owns && !table.stored.force_row_security() ? PolicyScope::kNone : PolicyScope::kAll;
 }
 
 }  // namespace coterie::sql

@@ -21,6 +21,9 @@ HeldPrivileges HeldOn(const Actor& actor, const catalog::Security& security, Acl
 HeldPrivileges HeldOn(const SessionState& session, const Actor& actor, const Table& relation);
 /// Only by the column's own ACL.
 HeldPrivileges HeldOnColumn(const Actor& actor, const Table& relation, int column);
+/// The USAGE that a sequence without Security.exact gives the writers of its table, as grants by
+/// the sequence's owner.
+catalog::Acl ImpliedUsageOf(const Catalog& catalog, const Table& sequence);
 /// A schema from before format version 12 is open: every role has USAGE on it, until that is first
 /// revoked from any role.
 HeldPrivileges HeldOnSchema(const Actor& actor, const catalog::Schema& schema);
@@ -43,10 +46,9 @@ SqlStatus CheckSchemaUsage(const SessionState& session, Oid schema);
 /// grant of USAGE.
 SqlStatus CheckOpenSchemaCall(const SessionState& session, const catalog::Function& function);
 
-/// For which commands a table's policies limit a role.
+/// Whether a table's policies limit a role. A grant on the keyspace does not exempt it.
 enum class PolicyScope : std::uint8_t {
   kNone,
-  kWrites,  ///< it may read all keys of the keyspace, which no policy could prevent
   kAll,
 };
 PolicyScope PolicyScopeOf(const Actor& actor, const Table& table);

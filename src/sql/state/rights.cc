@@ -6,7 +6,6 @@
 #include <utility>
 
 #include "node/access/access_control.h"
-#include "sql/state/legacy_grants.h"
 #include "sql/state/locks/schema_locks.h"
 #include "sql/state/object_rights.h"
 
@@ -98,7 +97,7 @@ SqlStatus CheckPastPolicies(const SessionState& session, const Actor& actor, con
 
 /// An inline view gets all rows of its source, so its owner must still be allowed to read them.
 SqlStatus CheckInlineViewOwner(const SessionState& session, const Table& view) {
-  const ActorPtr owner = ActorOf(session, ActingOwnerOf(session, view.stored.security()));
+  const ActorPtr owner = ActorOf(session, OwnerOf(view.stored.security()));
   TablePtr source = session.catalog->Find(view.stored.source());
   if (source == nullptr) return {};
   if (TablePtr newer = NewerRelation(session, *source)) source = std::move(newer);
@@ -121,12 +120,9 @@ SqlStatus CheckUse(const SessionState& session, const Actor& actor, const Table&
     return CheckPastPolicies(session, who, seen, relation);
   };
   COT_TRY(check(actor, use.own));
-  for (const RelationNeeds& needs : use.of_owners) {
-    // It could read the table directly, whatever the view's owner may.
-    if (actor.reads_database && needs.privileges == privilege::kSelect) continue;
+  for (const RelationNeeds& needs : use.of_owners)
     COT_TRY(check(*ActorOf(session, needs.role), needs));
-  }
-  if (!relation.is_inline_view() || actor.reads_database) return {};
+  if (!relation.is_inline_view() || actor.unrestricted) return {};
   return CheckInlineViewOwner(session, relation);
 }
 
@@ -134,15 +130,11 @@ SqlStatus CheckUses(const SessionState& session, const Actor& actor, const Table
   for (const auto& [oid, use] : uses) {
     if (use.policy_error != nullptr) return std::unexpected(*use.policy_error);
   }
-  if (actor.unrestricted) return {};
   for (const auto& [oid, use] : uses) {
-    const TablePtr relation = session.catalog->Find(oid);
-    if (relation == nullptr) continue;
-    if (!actor.has_database) {
+    // A view has the privileges of its owner even for a superuser.
+    if (actor.unrestricted && use.of_owners.empty()) continue;
+    if (const TablePtr relation = session.catalog->Find(oid))
       COT_TRY(CheckUse(session, actor, *relation, use));
-    } else if (relation->stored.security().has_acl()) {
-      COT_TRY(CheckNeeds(session, actor, *relation, use.own));
-    }
   }
   return {};
 }
@@ -194,7 +186,6 @@ SqlStatus CheckNotRestricted(const SessionState& session, std::string_view actio
 
 SqlStatus CheckSettingChange(const SessionState& session, std::string_view name,
                              std::string_view value) {
-  if (name == kLegacyGrantsSetting) return CheckLegacyGrantsChange(session, value);
   if (name == "session_replication_role" || name == "coterie.backlog_limit") {
     if (CurrentActor(session)->owns_all() || value == "origin") return {};
     return Refuse("42501", fmt::format("permission denied to set parameter \"{}\"", name));
@@ -225,7 +216,7 @@ SqlStatus CheckMayChange(const SessionState& session) {
 
 bool AreRightsStale(const SessionState& session) {
   return CurrentRoles(session).revocations != session.database.revocations_seen &&
-         !CurrentActor(session)->owns_all();
+         !CurrentActor(session)->superuser;
 }
 
 runtime::Task<SqlStatus> RefreshRights(SessionState* session) {
@@ -326,7 +317,7 @@ SqlStatus CheckMayDefine(const SessionState& session) {
   COT_TRY(CheckMayChange(session));
   if (CurrentActor(session)->owns_all()) return {};
   SqlError error = DenyPrivilege("database", session.start.database).error();
-  error.detail = "Only a superuser or a role with read,write on the keyspace may do this.";
+  error.detail = "Only a superuser or a role with all permissions on the keyspace may do this.";
   return std::unexpected(std::move(error));
 }
 

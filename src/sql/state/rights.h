@@ -39,7 +39,7 @@ class UserSwitch {
 SqlStatus CheckNotRestricted(const SessionState& session, std::string_view action);
 
 /// For every change of `role`, `session_authorization`, `session_replication_role` and
-/// `coterie.legacy_grants`. Errors: 22023, 42501.
+/// `coterie.backlog_limit`. Errors: 22023, 42501.
 SqlStatus CheckSettingChange(const SessionState& session, std::string_view name,
                              std::string_view value);
 

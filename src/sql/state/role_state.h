@@ -36,6 +36,7 @@ struct RoleState final : RoleNames {
   const SessionState& session;
   std::vector<RoleChange> changes;  ///< of the transaction
   std::uint64_t last_serial = 0;
+  RoleId login_role = 0;  ///< set by AdmitLogin; 0: the name was no role's, or is `postgres`
 
   /// Set by UserSwitch.
   struct Switched {
@@ -58,6 +59,8 @@ struct RoleState final : RoleNames {
   std::shared_ptr<const Actor> login_actor;
   std::shared_ptr<const Actor> outer_actor;
   std::uint64_t revocations = 0;  ///< of the database, see AreRightsStale
+  /// The version of the catalog that an actor depends on; nullopt: none does.
+  std::optional<std::uint64_t> actors_catalog;
 };
 
 }  // namespace coterie::sql

@@ -40,7 +40,6 @@ constexpr SettingInfo kSettings[] = {
     Since12({"coterie.await_delivery", "off", Kind::kBool}),
     Since12({"coterie.backlog_limit", "1GB", Kind::kText}),
     {"coterie.disabled_rules", "", Kind::kText},
-    Since12({"coterie.legacy_grants", "auto", Kind::kEnum, false, "auto,on,off"}),
     {"coterie.max_staleness", "0", Kind::kMilliseconds},
     Since12({"coterie.slot_retention", "1d", Kind::kMilliseconds}),
     {"coterie.token", "", Kind::kText},

@@ -351,9 +351,8 @@ SqlStatus Settings::Set(std::string_view name, std::string value, bool local) {
     }
     value = *normal;
     if (auto checked = CheckHonored(*info, value); !checked) return checked;
-    const bool guarded = key == "role" || key == "coterie.legacy_grants" ||
-                         key == "coterie.backlog_limit" || key.starts_with("session_") ||
-                         key.starts_with("pg_stat_statements.");
+    const bool guarded = key == "role" || key == "coterie.backlog_limit" ||
+                         key.starts_with("session_") || key.starts_with("pg_stat_statements.");
     if (guarded && check_change) COT_TRY(check_change(key, value));
     COT_TRY(CheckVectorSetting(key, value));
     if (key == "coterie.disabled_rules") COT_TRY(ParseRules(value));

@@ -6,6 +6,8 @@
 #include <utility>
 #include <vector>
 
+#include "sql/catalog/withdrawn_settings.h"
+
 namespace coterie::sql {
 
 namespace {
@@ -21,7 +23,7 @@ std::vector<catalog::DatabaseSecurity::Setting> StoredSettingsOfLogin(const Sess
   for (const RoleId role : {kAllRoles, user}) {
     for (const catalog::DatabaseSecurity& record : records) {
       for (const catalog::DatabaseSecurity::Setting& one : record.settings()) {
-        if (one.role() == role) out.push_back(one);
+        if (one.role() == role && !IsWithdrawnSetting(one.name())) out.push_back(one);
       }
     }
   }
@@ -41,15 +43,6 @@ void ApplyStoredSettings(SessionState& session) {
     if (allowed) check.swap(settings.check_change);
     if (!done) session.Notice("WARNING", std::move(done.error()));
   }
-}
-
-std::optional<std::string> StoredSettingOf(const SessionState& session, std::string_view name) {
-  std::optional<std::string> out;
-  for (const catalog::DatabaseSecurity::Setting& one : StoredSettingsOfLogin(session)) {
-    if (Settings normalized; one.name() == name && normalized.Set(name, one.value()))
-      out = normalized.Get(name);
-  }
-  return out;
 }
 
 void StoreDatabaseRecord(std::string_view database, const catalog::DatabaseSecurity& record,
@@ -90,8 +83,8 @@ SqlStatus CheckMayStoreSetting(const SessionState& session, std::string_view nam
 }
 
 bool IsAdministratorsSetting(std::string_view name) {
-  return name == "session_replication_role" || name == "coterie.legacy_grants" ||
-         name == "coterie.backlog_limit" || name.starts_with("pg_stat_statements.");
+  return name == "session_replication_role" || name == "coterie.backlog_limit" ||
+         name.starts_with("pg_stat_statements.");
 }
 
 }  // namespace coterie::sql

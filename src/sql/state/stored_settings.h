@@ -1,6 +1,5 @@
 #pragma once
 
-#include <optional>
 #include <string>
 #include <string_view>
 
@@ -18,8 +17,6 @@ inline constexpr RoleId kAllRoles = 0;
 
 /// Gives a new session the settings of its user and its database. One that fails is a warning.
 void ApplyStoredSettings(SessionState& session);
-/// The value that a new session of this user in this database gets; nullopt: none is stored.
-std::optional<std::string> StoredSettingOf(const SessionState& session, std::string_view name);
 
 /// Stores the record, or removes it if it is empty.
 void StoreDatabaseRecord(std::string_view database, const catalog::DatabaseSecurity& record,

@@ -6,7 +6,6 @@
 #include "sql/run/execution.h"
 #include "sql/run/reached_tables.h"
 #include "sql/run/session_functions.h"
-#include "sql/state/legacy_grants.h"
 #include "sql/state/rights.h"
 #include "sql/state/sequences.h"
 #include "sql/state/session_state.h"
@@ -113,10 +112,6 @@ Task<SqlResult<Datum>> NextValue(Row arguments, Execution* x) {
   COT_CO_TRY(CheckMayAdvance(x->session, *sequence, "nextval"));
   SessionState& session = x->session;
   const Oid oid = sequence->oid();
-  if (!of_identity && !session.sequence_values.contains(oid)) {
-    WarnOfImpliedUsage(session, *CurrentActor(session), *sequence);
-    WarnOfSessionAccess(session, *sequence, privilege::kUsage);
-  }
   SessionState::Drawn& ours = session.drawn[oid];
   if (ours.left == 0) {
     Draw draw{.rules = sequence->stored.sequence(), .key = sequence->prefix};

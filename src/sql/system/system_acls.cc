@@ -7,7 +7,7 @@
 #include "sql/run/execution.h"
 #include "sql/state/actor.h"
 #include "sql/state/key_grants.h"
-#include "sql/state/legacy_grants.h"
+#include "sql/state/object_rights.h"
 #include "sql/system/open_schemas.h"
 #include "sql/system/system_security.h"
 #include "sql/types/arrays.h"

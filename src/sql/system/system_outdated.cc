@@ -13,6 +13,7 @@
 #include "sql/parse/parser.h"
 #include "sql/run/execution.h"
 #include "sql/state/binding_scope.h"
+#include "sql/state/object_rights.h"
 #include "sql/state/session_state.h"
 #include "sql/system/system_rows.h"
 #include "sql/types/inverted/key_scheme.h"
@@ -129,6 +130,22 @@ void AddOutdatedIndex(const TablePtr& table, const catalog::Index& index, Sessio
   if (!rule || rule->drift != IndexDrift::kNever) out.Add("no stored values");
 }
 
+/// Whether the view relied on a grant on the keyspace that its owner no longer has.
+bool HasOwnerWithoutAccess(const Catalog& catalog, const Table& view, const SessionState& session) {
+  const catalog::Security& security = view.stored.security();
+  if (view.stored.query().empty() || !security.outlives_owner()) return false;
+  const ActorPtr owner = ActorOf(session, OwnerOf(security));
+  const auto is_unreadable = [&](Oid oid) {
+    const TablePtr table = catalog.Find(oid);
+    return table != nullptr &&
+           (HeldOn(session, *owner, *table).privileges & privilege::kSelect) == 0;
+  };
+  return is_unreadable(view.stored.source()) ||
+         std::ranges::any_of(view.stored.bindings().names(), [&](const auto& name) {
+           return name.kind() == "r" && is_unreadable(name.oid());
+         });
+}
+
 void AddOutdatedRelation(const Catalog& catalog, const TablePtr& table, SessionState& session,
                          Rows& rows) {
   const catalog::Relation& stored = table->stored;
@@ -142,6 +159,7 @@ void AddOutdatedRelation(const Catalog& catalog, const TablePtr& table, SessionS
     rules.set_exact_text_rules(stored.exact_text_rules());
     out.Part("query").Inspect(stored.query(), &rules, /*shapes_rows=*/true);
   }
+  if (HasOwnerWithoutAccess(catalog, *table, session)) out.Add("owner without access");
   out.Part("partition key");
   for (const catalog::IndexPart& part : stored.partition_key().parts())
     out.Inspect(part.expression(), BindingsOf(stored.partition_key()), /*shapes_rows=*/true);

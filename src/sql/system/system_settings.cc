@@ -6,6 +6,7 @@
 #include <map>
 #include <utility>
 
+#include "sql/catalog/withdrawn_settings.h"
 #include "sql/run/execution.h"
 #include "sql/state/stored_settings.h"
 #include "sql/system/system_tables.h"
@@ -88,6 +89,7 @@ std::map<Oid, Datum> ShownSettingsByRole(const catalog::DatabaseSecurity& record
   for (const catalog::DatabaseSecurity::Setting& one : record.settings()) {
     const bool of_role = one.role() != kAllRoles;
     if (of_role && RoleNameOf(session, one.role()).empty()) continue;
+    if (IsWithdrawnSetting(one.name())) continue;
     lists[of_role ? ShownRoleOid(session, one.role()) : 0].emplace_back(
         fmt::format("{}={}", one.name(), one.value()));
   }

@@ -8,7 +8,6 @@
 #include "access/public_role.h"
 #include "sql/define/definer.h"
 #include "sql/state/key_grants.h"
-#include "sql/state/legacy_grants.h"
 #include "sql/state/object_rights.h"
 
 namespace coterie::sql {
@@ -117,15 +116,7 @@ void AdmitGuest(SessionState& session, RoleId role) {
   if (role != kPublicRoleId && !FindPrincipal(users, role)) return;
   // After REVOKE CONNECT FROM PUBLIC, the owner of a table no longer decides who connects.
   const std::string& database = session.start.database;
-  if (!IsConnectListed(users, database, kPublicRoleId)) {
-    if (!UsesLegacyGrants(session) || !CurrentActor(session)->administers) return;
-    const ActorPtr guest = ActorOf(session, role);
-    if ((HeldOnDatabase(session, *guest, database).privileges & privilege::kConnect) == 0) {
-      WarnOfLegacyAccess(session,
-                         fmt::format("\"{}\" also gets CONNECT on database \"{}\"",
-                                     role == kPublicRoleId ? "PUBLIC" : guest->name, database));
-    }
-  }
+  if (!IsConnectListed(users, database, kPublicRoleId)) return;
   EditGrantOnKeys(session, role, GuestGrant(database), /*is_grant=*/true);
 }
 
@@ -163,13 +154,8 @@ void AuditAtCommit(SessionState& session, std::string_view text, std::string_vie
   AddRoleChange(session, {.what = std::string(text.size() <= kTextBytesMax ? text : tag)});
 }
 
-void SetDatabaseOwner(SessionState& session, const std::string& database, RoleId to,
-                      bool with_keyspace) {
-  const bool exact = HasExactGrants(session);
-  const bool legacy = with_keyspace || !exact;
-  WarnOfDatabaseGrant(session, database, to, legacy);
-  const auto make = [database, to, records = HasOwnership(session), exact,
-                     legacy](access::Users& users) {
+void SetDatabaseOwner(SessionState& session, const std::string& database, RoleId to) {
+  const auto make = [database, to, records = HasOwnership(session)](access::Users& users) {
     catalog::DatabaseSecurity record = DatabaseSecurityIn(users, database);
     const RoleId from = OwnerOf(record.security());
     if (records && from != to) {
@@ -177,12 +163,11 @@ void SetDatabaseOwner(SessionState& session, const std::string& database, RoleId
       if (security.has_acl()) ReplaceAclRole(from, to, security.mutable_acl());
       security.set_owner(to);
       StoreDatabaseSecurity(database, record, &users);
-      const access::Refusal refusal =
-          exact ? DemoteFormerOwner(users, database, from) : access::Refusal::kNone;
+      const access::Refusal refusal = DemoteFormerOwner(users, database, from);
       if (refusal != access::Refusal::kNone) return refusal;
     }
     return EditHolder(users, to, [&](access::Users& all, const access::Holder& holder) {
-      return AddGrant(all, holder, legacy ? DatabaseGrant(database) : ConnectGrant(database));
+      return AddGrant(all, holder, records ? ConnectGrant(database) : DatabaseGrant(database));
     });
   };
   AddRoleChange(session, {.what = fmt::format("ALTER DATABASE {} OWNER TO {}", database,

@@ -8,7 +8,6 @@
 #include "base/feature.h"
 #include "sql/catalog/routines.h"
 #include "sql/define/security/access_changes.h"
-#include "sql/state/legacy_grants.h"
 #include "sql/state/object_rights.h"
 #include "sql/state/rights.h"
 
@@ -83,13 +82,6 @@ SqlStatus CheckColumnTypesKnown(const SessionState& session, const catalog::Rela
   return {};
 }
 
-/// `old` may be null.
-bool HasNewQuery(const Table* old, const catalog::Relation& view) {
-  if (view.query().empty()) return false;
-  return old == nullptr || old->stored.query() != view.query() ||
-         old->stored.bindings().SerializeAsString() != view.bindings().SerializeAsString();
-}
-
 /// A cast changes what other users' queries do, so one of its types must be the user's own.
 SqlStatus CheckMayCreateCast(const SessionState& session, const Catalog& now,
                              const catalog::Function& cast) {
@@ -100,14 +92,6 @@ SqlStatus CheckMayCreateCast(const SessionState& session, const Catalog& now,
     if (entry && IsOwner(session, entry->security)) return {};
   }
   return Refuse("42501", "must be owner of the source type or of the target type");
-}
-
-/// Whether `owner` gets an object with ALL on the database, as every creator did before format
-/// version 11. Such an object does not keep its owner from being dropped.
-bool OutlivesNewOwner(const SessionState& session, RoleId owner) {
-  if (owner == kBootstrapRole || owner == 0) return false;
-  const ActorPtr actor = CurrentActor(session);
-  return actor->id == owner ? actor->owns_all() : ActorOf(session, owner)->has_database;
 }
 
 }  // namespace
@@ -130,13 +114,9 @@ catalog::Security DefinitionGuard::NewSecurity(const Catalog& now, AclKind kind,
                                                RoleId owner) const {
   catalog::Security out;
   out.set_owner(owner);
-  out.set_outlives_owner(OutlivesNewOwner(session_, owner));
   out.set_follows_path(!session_.names().of_version_11());
-  if (kind == AclKind::kSequence || schema == kTemporary) {
-    const bool is_relation = kind == AclKind::kTable || kind == AclKind::kSequence;
-    const bool legacy = is_relation ? UsesLegacyGrants(session_) : UsesAllLegacyGrants(session_);
-    out.set_exact(owner != 0 && !legacy);
-  }
+  if (kind == AclKind::kSequence || schema == kTemporary)
+    out.set_exact(owner != 0 && HasExactGrants(session_));
   const catalog::DefaultAcl* const global = FindDefaultAcl(now, kPgCatalog, owner, kind);
   const catalog::DefaultAcl* const local = FindDefaultAcl(now, schema, owner, kind);
   if (global == nullptr && local == nullptr) return out;
@@ -192,12 +172,6 @@ SqlStatus DefinitionGuard::Admit(const Catalog& now, catalog::Relation* relation
                        : relation->kind() == "c" ? AclKind::kType
                                                  : AclKind::kTable;
   COT_TRY(AdmitEntry(now, relation->schema(), kind, relation));
-  if (old != nullptr) WarnOfSessionAccess(session_, *old, 0);
-  // A view that belongs to the session would show the rows of its reader, not those of its owner.
-  if (old == nullptr && relation->schema() == kTemporary && relation->kind() == "v" &&
-      relation->security().owner() != 0 && !UsesAllLegacyGrants(session_)) {
-    relation->mutable_security()->set_exact(true);
-  }
   const TablePtr table = now.Find(relation->sequence().owner_table());
   if (table != nullptr &&
       (old == nullptr || old->stored.sequence().owner_table() != table->oid())) {
@@ -207,13 +181,7 @@ SqlStatus DefinitionGuard::Admit(const Catalog& now, catalog::Relation* relation
           NewSecurity(now, kind, relation->schema(), OwnerOf(table->stored.security()));
     }
   }
-  const ActorPtr actor = CurrentActor(session_);
-  if (relation->has_security() && HasNewQuery(old.get(), *relation)) {
-    catalog::Security& security = *relation->mutable_security();
-    security.set_outlives_owner((security.outlives_owner() && actor->owns_all()) ||
-                                OutlivesNewOwner(session_, security.owner()));
-  }
-  if (actor->owns_all()) return {};
+  if (CurrentActor(session_)->owns_all()) return {};
   return CheckNewReferences(session_, now, old.get(), *relation);
 }
 
@@ -280,7 +248,6 @@ SqlStatus DefinitionGuard::Admit(const Catalog& now, catalog::Object* object) {
 }
 
 SqlStatus DefinitionGuard::AdmitDrop(const Catalog& now, Oid entry) const {
-  if (const TablePtr relation = now.Find(entry)) WarnOfSessionAccess(session_, *relation, 0);
   const std::optional<SecuredEntry> old = authorized_ ? std::nullopt : FindSecured(now, entry);
   if (!old || BelongsToSession(old->schema, old->security) || IsOwner(session_, old->security))
     return {};

@@ -1,6 +1,7 @@
 #include "sql/define/security/grant_clause.h"
 
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 
 #include <bit>
 
@@ -46,6 +47,25 @@ void WarnOfMissingOptions(SessionState& session, const GrantClause& clause, bool
                              .message = fmt::format(
                                  "{} privileges {} for \"{}\"", none ? "no" : "not all",
                                  clause.is_grant ? "were granted" : "could be revoked", object)});
+}
+
+/// What the grantee's own grants on the whole keyspace give it on every object of a kind.
+Privileges KeptThroughKeyspace(const SessionState& session, RoleId grantee, AclKind kind) {
+  const std::vector<access::Grant>* const grants = GrantsOfHolder(VisibleUsers(session), grantee);
+  if (grants == nullptr) return 0;
+  access::User alone;
+  alone.grants = *grants;
+  const access::Rights own(access::Users(), alone);
+  const bool reads = own.AllowsAll(access::kRead, session.start.database);
+  const bool writes = own.AllowsAll(access::kWrite, session.start.database);
+  if (reads && writes && ActorOf(session, grantee)->owns_all()) return AllPrivilegesOf(kind);
+  if (kind == AclKind::kSchema)
+    return (reads ? privilege::kUsage : 0) | (reads && writes ? privilege::kCreate : 0);
+  const Privileges changes =
+      kind == AclKind::kSequence ? privilege::kUsage | privilege::kUpdate : privilege::kChanges;
+  const bool has_rows =
+      kind == AclKind::kTable || kind == AclKind::kColumn || kind == AclKind::kSequence;
+  return has_rows ? (reads ? privilege::kSelect : 0) | (writes ? changes : 0) : 0;
 }
 
 }  // namespace
@@ -116,33 +136,42 @@ SqlStatus ApplyGrantClause(SessionState& session, const Actor& actor, bool as_ow
   return EditAclByClause(session, clause, options, grantor, object.owner, acl);
 }
 
-void WarnOfKeyspaceGrant(SessionState& session, std::string_view grantee, std::string_view object) {
-  SqlError warning{.state = "01006"};
-  warning.message = fmt::format(
-      "{} keeps privileges on \"{}\" through a grant on the whole database", grantee, object);
-  warning.hint = "REVOKE ALL ON DATABASE, and grant the privileges that the role needs.";
-  session.Notice("WARNING", std::move(warning));
+std::unexpected<SqlError> RefuseOverriddenRevoke(const SessionState& session, RoleId grantee,
+                                                 const std::string& keyspace,
+                                                 std::string_view object) {
+  std::vector<std::string> named;
+  if (const auto* const grants = GrantsOfHolder(VisibleUsers(session), grantee)) {
+    for (const access::Grant& grant : *grants) {
+      if ((grant.keyspace == keyspace || grant.keyspace == access::kEveryKeyspace) &&
+          !IsSqlOnlyGrant(grant)) {
+        named.push_back(fmt::format("{} on keyspace \"{}\"", access::AccessText(grant.access),
+                                    grant.keyspace));
+      }
+    }
+  }
+  SqlError error{.state = "2BP01"};
+  error.message =
+      fmt::format("{} would keep privileges on \"{}\" through a grant on the keyspace",
+                  grantee == kPublicRoleId
+                      ? "PUBLIC"
+                      : fmt::format("role \"{}\"", RoleNameOf(session, grantee)),
+                  object);
+  if (!named.empty()) error.detail = fmt::format("It has {}.", fmt::join(named, ", and "));
+  error.hint =
+      "Remove that grant with coterie user revoke, and grant the privileges that the role needs.";
+  return std::unexpected(std::move(error));
 }
 
-void WarnOfIneffectiveRevoke(SessionState& session, const GrantClause& clause,
-                             Privileges privileges, std::string_view object) {
-  if (clause.is_grant || clause.grant_option) return;
-  const std::string& keyspace = session.start.database;
+SqlStatus CheckRevokeHasEffect(const SessionState& session, const GrantClause& clause,
+                               Privileges privileges, const GrantedObject& object) {
+  if (clause.is_grant || clause.grant_option) return {};
   for (const RoleId grantee : clause.grantees) {
-    const std::vector<access::Grant>* const grants = GrantsOfHolder(VisibleUsers(session), grantee);
-    if (grants == nullptr) continue;
-    access::User alone;
-    alone.grants = *grants;
-    const access::Rights own(access::Users(), alone);
-    const bool reads = own.AllowsAll(access::kRead, keyspace);
-    const bool writes = own.AllowsAll(access::kWrite, keyspace);
-    if (!(reads && writes) && !(reads && (privileges & privilege::kSelect) != 0) &&
-        !(writes && (privileges & privilege::kChanges) != 0)) {
-      continue;
+    if (grantee != object.owner &&
+        (KeptThroughKeyspace(session, grantee, object.kind) & privileges) != 0) {
+      return RefuseOverriddenRevoke(session, grantee, session.start.database, object.name);
     }
-    WarnOfKeyspaceGrant(session, grantee == kPublicRoleId ? "PUBLIC" : RoleNameOf(session, grantee),
-                        object);
   }
+  return {};
 }
 
 bool IgnoreGrantWithoutAcl(const PgQuery__GrantStmt& statement, SessionState& session) {

@@ -1,5 +1,6 @@
 #pragma once
 
+#include <string>
 #include <string_view>
 #include <utility>
 #include <vector>
@@ -52,11 +53,15 @@ SqlStatus ApplyGrantClause(SessionState& session, const Actor& actor, bool as_ow
 SqlStatus EditAclByClause(const SessionState& session, const GrantClause& clause,
                           Privileges privileges, RoleId grantor, RoleId owner, catalog::Acl* acl);
 
-/// Warns that a REVOKE leaves `grantee` the privilege, through a grant on the database's keyspace.
-void WarnOfKeyspaceGrant(SessionState& session, std::string_view grantee, std::string_view object);
-/// Gives that warning for each grantee of a REVOKE that has such a grant itself.
-void WarnOfIneffectiveRevoke(SessionState& session, const GrantClause& clause,
-                             Privileges privileges, std::string_view object);
+/// The error of a REVOKE that would leave the grantee its privilege, through one of its own grants
+/// in the keyspace: 2BP01. It names those grants.
+std::unexpected<SqlError> RefuseOverriddenRevoke(const SessionState& session, RoleId grantee,
+                                                 const std::string& keyspace,
+                                                 std::string_view object);
+/// Returns that error if a grantee of a REVOKE has such a grant on the session's keyspace. The
+/// object's owner is exempt, since a dump revokes all of its privileges and grants them again.
+SqlStatus CheckRevokeHasEffect(const SessionState& session, const GrantClause& clause,
+                               Privileges privileges, const GrantedObject& object);
 
 /// Whether it is a GRANT on tablespaces or parameters, which have no ACL. It then warns.
 bool IgnoreGrantWithoutAcl(const PgQuery__GrantStmt& statement, SessionState& session);

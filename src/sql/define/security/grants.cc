@@ -5,6 +5,7 @@
 #include <map>
 #include <utility>
 
+#include "access/public_role.h"
 #include "sql/catalog/extension_members.h"
 #include "sql/define/clauses.h"
 #include "sql/define/definer.h"
@@ -13,7 +14,6 @@
 #include "sql/define/security/grant_clause.h"
 #include "sql/define/security/security.h"
 #include "sql/state/key_grants.h"
-#include "sql/state/legacy_grants.h"
 #include "sql/state/object_rights.h"
 #include "sql/state/rights.h"
 #include "sql/types/names.h"
@@ -103,7 +103,7 @@ class Granter {
   }
 
  private:
-  /// The cluster's administrators could grant themselves ALL on the database.
+  /// The cluster's administrators could grant themselves the keyspace.
   bool ActsAsOwner(RoleId owner) const {
     return actor_->owns_all() || actor_->administers || actor_->id == owner;
   }
@@ -112,6 +112,7 @@ class Granter {
     const catalog::Acl before = *acl;
     COT_TRY(ApplyGrantClause(session_, *actor_, ActsAsOwner(object.owner), clause_, privileges,
                              object, acl));
+    COT_TRY(CheckRevokeHasEffect(session_, clause_, privileges, object));
     if (temporary_) return {};
     changed_ = changed_ || !IsSameAcl(before, *acl);
     granted_ = granted_ || changed_ || ActsAsOwner(object.owner);
@@ -171,9 +172,10 @@ class Granter {
   SqlStatus OnEntry(Oid oid) {
     const SecuredEntry entry = *FindSecured(definer_.current(), oid);
     temporary_ = entry.schema == kTemporary;
-    WarnOfIneffectiveRevoke(session_, clause_, clause_.On(entry.kind), entry.name);
-    if (entry.kind == AclKind::kTable || entry.kind == AclKind::kSequence)
-      return OnRelation(definer_.current().Find(oid), entry);
+    if (entry.kind == AclKind::kTable || entry.kind == AclKind::kSequence) {
+      COT_TRY(ConvertImpliedUsage(entry));
+      return OnRelation(definer_.current().Find(oid), *FindSecured(definer_.current(), oid));
+    }
     catalog::Security security = Explicit(entry.security, entry.kind);
     COT_TRY(Apply(
         clause_.On(entry.kind),
@@ -181,7 +183,8 @@ class Granter {
         security.mutable_acl()));
     if (entry.kind != AclKind::kSchema) return StoreSecurity(definer_, oid, std::move(security));
     catalog::Schema schema = definer_.current().schemas().find(oid)->second;
-    if (!clause_.is_grant && !clause_.grant_option && ActsAsOwner(security.owner()) &&
+    if (!clause_.is_grant && !clause_.grant_option &&
+        (ActsAsOwner(security.owner()) || actor_->Owns(security.owner())) &&
         (clause_.On(entry.kind) & privilege::kUsage) != 0) {
       schema.set_checks_usage(true);
     }
@@ -210,25 +213,11 @@ class Granter {
           {.kind = entry.kind, .owner = before.owner(), .word = entry.word, .name = entry.name},
           relation.mutable_security()->mutable_acl()));
       const bool by_owner = ActsAsOwner(before.owner()) || actor_->Owns(before.owner());
-      if (!clause_.is_grant && !clause_.grant_option && by_owner) {
+      if (!clause_.is_grant && !clause_.grant_option && by_owner)
         RevokeKeyGrants(table, privileges);
-        if ((privileges & privilege::kUsage) != 0) RevokeImpliedUsage(&relation);
-      }
     }
     COT_TRY(OnColumns(*table, before, &relation));
-    COT_TRY(definer_.Save(std::move(relation)));
-    if (clause_.is_grant) WarnOfSequences(table->oid());
-    return {};
-  }
-
-  void WarnOfSequences(Oid table) {
-    for (const TablePtr& sequence : definer_.current().OwnedSequences(table)) {
-      const catalog::Acl implied = ImpliedUsageOf(definer_.current(), *sequence);
-      for (const RoleId grantee : clause_.grantees) {
-        if (std::ranges::count(implied.items(), grantee, &catalog::AclItem::grantee) > 0)
-          WarnOfImpliedUsage(session_, *ActorOf(session_, grantee), *sequence);
-      }
-    }
+    return definer_.Save(std::move(relation));
   }
 
   SqlStatus OnColumns(const Table& table, const catalog::Security& of_table,
@@ -247,7 +236,6 @@ class Granter {
         }
         named[column] |= one.privileges;
       }
-      WarnOfIneffectiveRevoke(session_, clause_, one.privileges, table.name());
     }
     for (int i = 0; i < relation->columns_size(); ++i) {
       catalog::Column& column = *relation->mutable_columns(i);
@@ -271,20 +259,48 @@ class Granter {
     return {};
   }
 
-  /// The writers of its table may use a legacy sequence. Only a REVOKE from PUBLIC ends that, since
-  /// it concerns them all.
-  void RevokeImpliedUsage(catalog::Relation* sequence) {
-    if (sequence->security().exact() || sequence->sequence().owner_table() == 0) return;
-    const bool ends =
-        std::ranges::count(clause_.grantees, kPublicRoleId) > 0 && !UsesLegacyGrants(session_);
-    sequence->mutable_security()->set_exact(ends);
-    changed_ = changed_ || (ends && !temporary_);
-    SqlError warning{.state = "01000"};
-    warning.message = fmt::format("INSERT or UPDATE on its table {} includes USAGE on \"{}\"",
-                                  ends ? "no longer" : "still", sequence->name());
-    if (!ends)
-      warning.hint = "To end that, set coterie.legacy_grants to off and revoke USAGE from PUBLIC.";
-    session_.Notice("WARNING", std::move(warning));
+  /// The writers of its table may use a sequence without Security.exact. That becomes their grant
+  /// of USAGE before the table gets another writer, and before a REVOKE on the sequence.
+  SqlStatus ConvertImpliedUsage(const SecuredEntry& entry) {
+    if (clause_.is_grant && entry.kind == AclKind::kTable && HasExactGrants(session_)) {
+      for (const TablePtr& sequence : definer_.current().OwnedSequences(entry.oid))
+        COT_TRY(MakeSequenceExact(*sequence));
+    }
+    if (clause_.is_grant || entry.kind != AclKind::kSequence) return {};
+    const TablePtr sequence = definer_.current().Find(entry.oid);
+    if (HasExactGrants(session_)) return MakeSequenceExact(*sequence);
+    const catalog::Acl implied = ImpliedUsageOf(definer_.current(), *sequence);
+    const auto is_grantee = [this](const catalog::AclItem& item) {
+      return std::ranges::count(clause_.grantees, item.grantee()) > 0;
+    };
+    if ((clause_.On(entry.kind) & privilege::kUsage) == 0 || clause_.grant_option ||
+        std::ranges::none_of(implied.items(), is_grantee)) {
+      return {};
+    }
+    return Refuse("0A000",
+                  "revoking USAGE on a sequence from a writer of its table is not supported before "
+                  "all nodes are upgraded");
+  }
+
+  SqlStatus MakeSequenceExact(const Table& sequence) {
+    const TablePtr table = definer_.current().Find(sequence.stored.sequence().owner_table());
+    if (table == nullptr || sequence.stored.security().exact()) return {};
+    catalog::Relation relation = sequence.stored;
+    catalog::Security& security = *relation.mutable_security();
+    catalog::Acl implied = ImpliedUsageOf(definer_.current(), sequence);
+    for (const access::Principal& one : AllPrincipals(VisibleUsers(session_))) {
+      const Privileges by_keys = PrivilegesIn(one.grants(), session_.start.database, *table);
+      if ((by_keys & (privilege::kInsert | privilege::kUpdate)) == 0) continue;
+      catalog::AclItem& item = *implied.add_items();
+      item.set_grantee(one.name == access::kPublicRole ? kPublicRoleId : one.id());
+      item.set_grantor(OwnerOf(security));
+      item.set_privileges(privilege::kUsage);
+    }
+    if (!implied.items().empty()) security = Explicit(security, AclKind::kSequence);
+    for (const catalog::AclItem& item : implied.items()) MergeAclItem(item, security.mutable_acl());
+    security.set_owner(OwnerOf(security));
+    security.set_exact(true);
+    return definer_.Save(std::move(relation));
   }
 
   /// Those from before format version 11 count as granted by the owner.
@@ -309,7 +325,6 @@ class Granter {
       return Refuse("42809", fmt::format("language \"{}\" is not trusted", name));
     if (!IsTrustedLanguage(name))
       return Refuse("42704", fmt::format("language \"{}\" does not exist", name));
-    WarnOfIneffectiveRevoke(session_, clause_, privilege::kUsage, name);
     catalog::Schema holder = definer_.current().schemas().find(kPgCatalog)->second;
     auto& all = *holder.mutable_language_acls();
     const auto found = std::ranges::find(all, name, &catalog::LanguageAcl::language);
@@ -434,9 +449,8 @@ SqlStatus AlterDefaultPrivileges(Definer& definer, const Node& statement) {
       COT_TRY(EditDefaultAcl(definer, schema, role, kind.kind, clause));
   }
   for (const RoleId grantee : clause.grantees) {
-    // Any user may run this statement, so it lets others in only if the user has ALL on the
-    // database.
-    const bool admits = CurrentActor(session)->owns_all() && grantee != kPublicRoleId;
+    // Any user may run this statement, so it lets others in only if the user owns the database.
+    const bool admits = CurrentActor(session)->Owns(kDatabaseOwnerRole) && grantee != kPublicRoleId;
     if (clause.is_grant && admits) AdmitGuest(session, grantee);
   }
   if (!clause.is_grant)

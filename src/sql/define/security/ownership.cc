@@ -10,7 +10,6 @@
 #include "sql/define/security/access_changes.h"
 #include "sql/define/security/security.h"
 #include "sql/state/key_grants.h"
-#include "sql/state/legacy_grants.h"
 #include "sql/state/object_rights.h"
 #include "sql/state/rights.h"
 
@@ -18,26 +17,26 @@ namespace coterie::sql {
 
 namespace {
 
-void TransferSecurity(const SessionState& session, RoleId to, catalog::Security* security) {
+void TransferSecurity(RoleId to, catalog::Security* security) {
   if (security->has_acl()) ReplaceAclRole(OwnerOf(*security), to, security->mutable_acl());
   security->set_owner(to);
-  security->set_outlives_owner(to != kBootstrapRole && ActorOf(session, to)->has_database);
+  security->clear_outlives_owner();
 }
 
-void TransferRelation(const SessionState& session, RoleId to, catalog::Relation* relation) {
+void TransferRelation(RoleId to, catalog::Relation* relation) {
   for (catalog::Column& column : *relation->mutable_columns()) {
     if (column.has_acl()) ReplaceAclRole(OwnerOf(relation->security()), to, column.mutable_acl());
   }
-  TransferSecurity(session, to, relation->mutable_security());
+  TransferSecurity(to, relation->mutable_security());
 }
 
 SqlStatus TransferEntry(Definer& definer, SecuredEntry entry, RoleId to) {
   if (const TablePtr table = definer.current().Find(entry.oid)) {
     catalog::Relation relation = table->stored;
-    TransferRelation(definer.session(), to, &relation);
+    TransferRelation(to, &relation);
     return definer.Save(std::move(relation));
   }
-  TransferSecurity(definer.session(), to, &entry.security);
+  TransferSecurity(to, &entry.security);
   return StoreSecurity(definer, entry.oid, std::move(entry.security));
 }
 
@@ -239,8 +238,7 @@ void ReassignDatabases(SessionState& session, const RoleSet& from, RoleId to) {
     if (from.contains(owner) && (actor->administers || actor->roles.contains(owner)))
       owned.push_back(name);
   }
-  for (const std::string& name : owned)
-    SetDatabaseOwner(session, name, to, GivesKeyspace(session, name));
+  for (const std::string& name : owned) SetDatabaseOwner(session, name, to);
 }
 
 }  // namespace
@@ -260,7 +258,7 @@ SqlStatus ChangeRelationOwner(Definer& definer, const PgQuery__RoleSpec& owner,
   }
   COT_ASSIGN(const bool changes, BeginTransfer(definer, entry, to));
   if (!changes) return {};
-  TransferRelation(definer.session(), to, relation);
+  TransferRelation(to, relation);
   for (const TablePtr& sequence : definer.current().OwnedSequences(relation->oid()))
     COT_TRY(TransferEntry(definer, *FindSecured(definer.current(), sequence->oid()), to));
   return {};

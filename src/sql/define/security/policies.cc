@@ -1,6 +1,5 @@
 // CREATE, ALTER and DROP POLICY, and the commands that turn row-level security on.
 #include <fmt/format.h>
-#include <fmt/ranges.h>
 
 #include <algorithm>
 #include <utility>
@@ -12,7 +11,6 @@
 #include "sql/logical/expressions.h"
 #include "sql/parse/fields.h"
 #include "sql/parse/parser.h"
-#include "sql/state/key_grants.h"
 #include "sql/state/rights.h"
 
 namespace coterie::sql {
@@ -182,27 +180,6 @@ SqlStatus SavePolicies(Definer& definer, catalog::Relation table, std::string ta
   return definer.Save(std::move(table));
 }
 
-/// In PostgreSQL, ALL on a database does not exempt a role from policies, so users are warned.
-void WarnOfExemptRoles(SessionState& session, const catalog::Relation& table) {
-  std::vector<std::string> exempt;
-  for (const access::Principal& one : AllPrincipals(VisibleUsers(session))) {
-    const access::Rights own = OwnRightsOf(one);
-    if (own.AllowsAll(access::kRead, session.start.database) && !one.is_root() &&
-        one.id() != table.security().owner() &&
-        !one.sql().Has(access::SqlRole::kBypassRowSecurity)) {
-      exempt.emplace_back(one.name);
-    }
-  }
-  if (exempt.empty() || table.schema() == kTemporary) return;
-  SqlError warning{.state = "01000"};
-  warning.message = fmt::format(
-      "row-level security does not hide the rows of \"{}\" from roles that may read the whole "
-      "database: {}",
-      table.name(), fmt::join(exempt, ", "));
-  warning.hint = "REVOKE ALL ON DATABASE, and grant the privileges that those roles need.";
-  session.Notice("WARNING", std::move(warning));
-}
-
 }  // namespace
 
 SqlStatus SetRowSecurity(Definer& definer, PgQuery__AlterTableType command,
@@ -216,7 +193,6 @@ SqlStatus SetRowSecurity(Definer& definer, PgQuery__AlterTableType command,
   } else {
     table->set_force_row_security(command == PG_QUERY__ALTER_TABLE_TYPE__AT_ForceRowSecurity);
   }
-  if (enables) WarnOfExemptRoles(definer.session(), *table);
   NotePolicyChange(definer, *table);
   return {};
 }
