@@ -14,6 +14,7 @@
 #include "runtime/sim/scheduler.h"
 #include "security/scram.h"
 #include "sql/state/channels.h"
+#include "sql/state/logins.h"
 #include "sql/state/settings.h"
 
 namespace coterie::door::postgres {
@@ -267,11 +268,11 @@ Task<sql::SqlStatus> Connection::LogInAndOpen() {
   identity_ = std::move(*identity);
   database_ = start->database;
   replicates_ = start->replicates;
-  if (!IsWelcome()) {
+  if (!IsWelcome() && !IsSqlLogin()) {
     sql::SqlError denied{
         .state = "42501",
         .message = fmt::format("permission denied for database \"{}\"", database_)};
-    denied.detail = "A user needs a right to something in the keyspace of that name.";
+    denied.detail = "User does not have CONNECT privilege.";
     co_return std::unexpected(std::move(denied));
   }
   if (identity_) {
@@ -329,7 +330,19 @@ bool Connection::IsWelcome() const {
   // Who has got rules of Redis since it came is served by no other door.
   if (!identity_ || !access->RedisRulesOf(*identity_).empty()) return false;
   const access::Rights* const rights = access->RightsOf(*identity_);
-  return rights != nullptr && rights->AllowsSome(database_);
+  if (rights == nullptr) return false;
+  const access::Users& users = access->users();
+  if (rights->AllowsSome(database_) || admitted_revision_ == users.revision) return true;
+  if (!sql::MayConnectAsPublic(users, identity_->user, database_)) return false;
+  admitted_revision_ = users.revision;
+  return true;
+}
+
+bool Connection::IsSqlLogin() const {
+  if (!identity_ || !door_.access->RedisRulesOf(*identity_).empty()) return false;
+  const access::Users& users = door_.access->users();
+  const std::optional<access::Principal> user = FindPrincipal(users, identity_->user);
+  return user && sql::IsSqlLogin(users, *user);
 }
 
 Duration Connection::Patience() const {

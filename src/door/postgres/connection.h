@@ -59,6 +59,8 @@ class Connection final : public net::StreamServer::Connection {
   runtime::Task<void> Obey(Message message);
   /// Whether its user may use something of the database: that may change while it is connected.
   bool IsWelcome() const;
+  /// Whether the session decides about its user's CONNECT, once it has found the database.
+  bool IsSqlLogin() const;
   /// Null: users are not asked for.
   const access::Rights* RightsNow() const;
   /// Null: UTF-8.
@@ -148,6 +150,8 @@ class Connection final : public net::StreamServer::Connection {
   const bool encrypted_;
   Wire wire_;
   std::optional<node::Identity> identity_;  // nullopt: users were not asked for
+  // The revision of the users in which PUBLIC's CONNECT last admitted its user.
+  mutable std::uint64_t admitted_revision_ = 0;
   node::UserConnection user_connection_;
   std::string database_;                       // a keyspace's name
   std::unique_ptr<sql::Session> session_;      // null: it has not begun

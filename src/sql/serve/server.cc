@@ -11,6 +11,7 @@
 #include "resilience/backoff.h"
 #include "service/relay/relay_client.h"
 #include "sql/serve/sql_session.h"
+#include "sql/state/logins.h"
 #include "sql/state/statistics/statistics_cache.h"
 #include "sql/state/stored_settings.h"
 #include "sql/types/reals.h"
@@ -405,6 +406,7 @@ Task<SqlResult<std::unique_ptr<Session>>> Server::Connect(SessionStart start) {
     co_return Refuse("55000",
                      fmt::format("database \"{}\" is not currently accepting connections", name));
   }
+  COT_CO_TRY(AdmitLogin(state));
   if (record.c_ctype()) state.settings.SetFixed("lc_ctype", "C");
   ApplyStoredSettings(state);
   for (const auto& [setting, value] : state.start.settings) {
