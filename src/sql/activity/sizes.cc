@@ -7,6 +7,7 @@
 #include "base/prefix_end.h"
 #include "sql/activity/survey.h"
 #include "sql/catalog/layout.h"
+#include "sql/state/object_rights.h"
 #include "sql/types/type.h"
 
 namespace coterie::sql {
@@ -69,8 +70,7 @@ Task<SqlResult<Datum>> RelationSize(Row arguments, Execution* x) {
 
 bool MaySeeSizeOf(const SessionState& session, const std::string& database) {
   const ActorPtr actor = ClusterActor(session);
-  const access::Rights* const rights = RightsOf(session, *actor);
-  return rights == nullptr || rights->AllowsSome(database) ||
+  return (HeldOnDatabase(session, *actor, database).privileges & privilege::kConnect) != 0 ||
          Observer(session).reads_all_statistics();
 }
 
