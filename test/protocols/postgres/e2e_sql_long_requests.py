@@ -99,7 +99,7 @@ def a_user_without_access_is_disconnected(demo):
         expect(holder, "BEGIN", "SELECT pg_advisory_lock(3)")
         sleeping = pool.submit(ask, sleeper, "SELECT pg_advisory_lock(4), pg_sleep(900)")
         wait_for("the statement runs", lambda: ask(root, "SELECT pg_try_advisory_xact_lock(4)") == [(False,)])
-        expect(root, "REVOKE CONNECT ON DATABASE postgres FROM guest")
+        expect(root, "REVOKE CONNECT ON DATABASE postgres FROM guest, PUBLIC")
         wait_for("the listener is disconnected", lambda: is_closed(listener))
         wait_for("the lock holder is disconnected", lambda: is_closed(holder))
         claim(sleeping.result() == "closed", "the statement ends", sleeping.result())

@@ -87,7 +87,7 @@ def the_past_has_todays_rules(demo):
 
 def a_closed_database_needs_connect(demo):
     with login(demo, "root") as root:
-        expect(root, "SET coterie.legacy_grants = off", "CREATE DATABASE shut OWNER keeper")
+        expect(root, "CREATE DATABASE shut OWNER keeper")
     with login(demo, "keeper", dbname="shut") as keeper:
         expect(keeper, "CREATE TABLE t (); GRANT SELECT ON t TO north")
         with login(demo, "north", dbname="shut") as north:
@@ -104,14 +104,15 @@ def a_closed_database_needs_connect(demo):
 def roles_reach_no_further(demo):
     with login(demo, "root") as root:
         expect(root, "CREATE USER hr PASSWORD 'hr' CREATEROLE CREATEDB; GRANT CONNECT ON DATABASE postgres TO hr",
-               "CREATE USER app PASSWORD 'app'; GRANT ALL ON DATABASE postgres TO app; CREATE ROLE ops")
-        claim("exempts a role" in "".join(root.notices), "ALL on a database warns of row-level security", root.notices)
+               "CREATE USER app PASSWORD 'app'; CREATE ROLE ops")
+    claim(coterie_as(demo, "root", "user", "grant", "app", "all", "postgres").code == 0, "a user gets the keyspace")
     claim(coterie_as(demo, "root", "role", "grant", "ops", "read", "main").code == 0, "a role gets a grant on keys")
     with login(demo, "hr") as hr, login(demo, "app") as app:
         expect(hr, "CREATE USER new IN ROLE tenants; DROP USER new", "CREATE DATABASE hrs", "DROP DATABASE hrs",
                *((text, "42501") for text in ("GRANT ops TO hr", "GRANT app TO hr", "GRANT root TO hr", "GRANT pg_read_all_data TO hr",
                                               "ALTER USER app PASSWORD 'x'", "ALTER USER root PASSWORD 'x'", "DROP USER app",
                                               "CREATE DATABASE streams", "SET SESSION AUTHORIZATION north")))
+        expect(app, ("TABLE note", []))
         expect(app, "CREATE FUNCTION forged() RETURNS void SECURITY DEFINER LANGUAGE sql AS 'ALTER USER app SUPERUSER'",
                "ALTER FUNCTION forged OWNER TO postgres", ("SELECT forged()", "42501"))
 
@@ -132,7 +133,7 @@ def a_new_user_of_the_same_name_inherits_nothing(demo):
                ("SELECT tableowner FROM pg_tables WHERE tablename = 'note'", [("postgres",)]))
     with login(demo, "keeper") as keeper, login(demo, "north") as north:
         expect(keeper, ("TABLE note", "42501"), ("DROP TABLE note", "42501"))
-        expect(north, ("TABLE stolen", "42501"), ("SELECT count(*) FROM ids", [(2,)]), ("SELECT id FROM note", [(1,)]))
+        expect(north, ("TABLE stolen", "42501"), ("TABLE ids", "42501"), ("SELECT id FROM note", [(1,)]))
 
 
 if __name__ == "__main__":

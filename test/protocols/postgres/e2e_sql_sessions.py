@@ -161,7 +161,7 @@ def users_are_limited_to_their_roles(demo):
     wait_for("a password is needed", lambda: refusal(demo, user="ann", password="wrong"))
     with session(demo, user="ann", password=PASSWORD) as ann, session(demo, user="root", password="root") as root:
         expect(ann, ("SET ROLE board", "42501"), ("SET ROLE root", "42501"), ("SELECT set_config('role', 'postgres', false)", "42501"),
-               ("CREATE DATABASE more", "42501"), ("DROP DATABASE anns", "42501"), "SET ROLE staff", "TABLE shared")
+               ("CREATE DATABASE more", "42501"), ("DROP DATABASE postgres", "42501"), "SET ROLE staff", "TABLE shared")
         expect(root, "REVOKE staff FROM ann")
         expect(ann, ("TABLE shared", "42501"))
     claim("permission denied" in refusal(demo, user="ann", password=PASSWORD, options="-c role=root"), "a start-up option is checked too")
