@@ -10,7 +10,7 @@ from ipaddress import ip_address
 from pathlib import Path
 from typing import Any
 
-from shop import BUCKET, CART_DATABASE, DATABASE, TOPIC, Shop
+from shop import BUCKET, CART_DATABASE, DATABASE, ROLE, TOPIC, Shop
 
 HERE = Path(__file__).resolve().parent
 
@@ -51,9 +51,12 @@ class Demo:
             self.run("keyspace", "create", "shop-carts", "--replication", "leaderless", "--read", "1", "--write", "1",
                      "--redis-database", str(CART_DATABASE))
         if DATABASE not in keyspaces:
-            with shop.connect("postgres") as sql:
+            with shop.connect("postgres", role="postgres") as sql:
                 sql.autocommit = True
-                sql.execute(f"CREATE DATABASE {DATABASE}")
+                if not sql.execute("SELECT 1 FROM pg_roles WHERE rolname = %s", (ROLE,)).fetchone():
+                    sql.execute(f"CREATE USER {ROLE}")
+                sql.execute(f"CREATE DATABASE {DATABASE} OWNER {ROLE}")
+            self.run("user", "grant", ROLE, "write", "streams", "--key", TOPIC)
         with shop.connect() as sql:
             sql.execute((HERE / "schema.sql").read_text())
         if "streams" not in keyspaces or TOPIC not in {stream["name"] for stream in self.run("stream", "list")["streams"]}:

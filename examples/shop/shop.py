@@ -16,6 +16,7 @@ import psycopg  # type: ignore[import-not-found]
 import redis
 
 DATABASE = "shop"
+ROLE = "shop"
 CART_DATABASE = 42
 TOPIC = "shop-paid"
 BUCKET = "shop-receipts"
@@ -58,9 +59,9 @@ class Shop:
     def cart(self, cart: str) -> Items:
         return {str(product): int(quantity) for product, quantity in self.carts.hgetall(cart).items()}
 
-    def connect(self, database: str = DATABASE) -> psycopg.Connection[Any]:
+    def connect(self, database: str = DATABASE, role: str = ROLE) -> psycopg.Connection[Any]:
         """A SQL connection. As a context manager it is one transaction, which commits unless the block raises."""
-        return psycopg.connect(host=self.host, port=5432, user="postgres", dbname=database, connect_timeout=TIMEOUT_SECONDS)
+        return psycopg.connect(host=self.host, port=5432, user=role, dbname=database, connect_timeout=TIMEOUT_SECONDS)
 
     def place_order(self, order_id: int, items: Items) -> None:
         """Once this returns, the order is on a majority of the disks. The caller chooses the ID, and keeps it for a retry."""

@@ -6,7 +6,7 @@ import socket
 import subprocess
 import threading
 
-from demo_cluster import BINARY, DemoCluster, claim, main, wait_for
+from demo_cluster import BINARY, DemoCluster, claim, main, run, wait_for
 from protocols.postgres.transfers import ACCOUNTS, Transfers, check_transactions
 from software import fetched
 
@@ -59,9 +59,12 @@ def debezium_gets_every_transaction():
     fetched(["java"], PACKAGES)
     with DemoCluster(nodes=3) as demo, socket.create_server((demo.nodes["n1"]["address"], 0)) as listener:
         load, output, log = Transfers(demo), demo.directory / "events", demo.directory / "debezium"
+        created = run("psql", "-X", "-h", demo.nodes["n1"]["address"], "-U", "postgres", "-c",
+                      "CREATE USER debezium REPLICATION IN ROLE pg_read_all_data; CREATE PUBLICATION dbz_publication FOR ALL TABLES")
+        claim(created.code == 0, "an ordinary role may read and replicate", created)
         threading.Thread(target=balance, args=(listener, [node["address"] for node in demo.nodes.values()]), daemon=True).start()
         settings = {"name": "bank", "connector.class": "io.debezium.connector.postgresql.PostgresConnector", "topic.prefix": "bank",
-                    "database.hostname": listener.getsockname()[0], "database.port": listener.getsockname()[1], "database.user": "postgres",
+                    "database.hostname": listener.getsockname()[0], "database.port": listener.getsockname()[1], "database.user": "debezium",
                     "database.dbname": "postgres", "plugin.name": "pgoutput", "offset.storage.file.filename": demo.directory / "offsets",
                     "offset.storage": "org.apache.kafka.connect.storage.FileOffsetBackingStore", "offset.flush.interval.ms": 200,
                     "converter.schemas.enable": "false", "retriable.restart.connector.wait.ms": 1000, "slot.retry.delay.ms": 2000,

@@ -13,6 +13,7 @@ def flyway_migrates():
     fetched(["java"], PACKAGES)
     with SqlCluster(nodes=1) as demo:
         wait_for("SQL is served", lambda: run("psql", "-X", *demo.at("n1"), "-c", "CREATE TABLE ready (); DROP TABLE ready").code == 0)
+        demo.psql("n1", "CREATE USER app", "ALTER DATABASE postgres OWNER TO app")
         done = run("java", "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-cp", f"{PACKAGES}/java/lib/*:{PACKAGES}/java/classes",
                    "Software", f"jdbc:postgresql://{demo.nodes['n1']['address']}/postgres",
                    HERE / "applications/flyway/migrations", timeout=600)

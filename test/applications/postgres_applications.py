@@ -16,13 +16,23 @@ NO_TELEMETRY = {"DO_NOT_TRACK": "true", "MLFLOW_DISABLE_TELEMETRY": "true", "SCA
 NODE_MODULES = {**NO_TELEMETRY, "NODE_PATH": str(PACKAGES / "node/javascript/node_modules")}
 
 
-def new_database(demo, name, scheme="postgresql"):
-    """Its URL at each node."""
-    demo.psql("n1", f"CREATE DATABASE {name}")
+def wait_for_ordinary_role(demo, role, database):
+    """Until a node knows the role, it would give a login with its name full access."""
+    for node, place in demo.nodes.items():
+        command = ["psql", "-XAt", f"postgresql://{role}@{place['address']}/{database}", "-c",
+                   "SELECT rolsuper FROM pg_roles WHERE rolname = current_user"]
+        wait_for(f"{node} serves {database} to {role}", lambda command=command: run(*command).out.strip() == "f")
+
+
+def new_database(demo, name, scheme="postgresql", options=""):
+    """Its URL at each node, for an ordinary role that owns it."""
+    owner = f"{name}_app"
+    demo.psql("n1", f"CREATE USER {owner}", f"CREATE DATABASE {name} OWNER {owner} {options}")
+    wait_for_ordinary_role(demo, owner, name)
     for node in demo.nodes:
         command = ["psql", "-X", *demo.at(node), "-c", "DO 'BEGIN PERFORM 1; END'", name]
         wait_for(f"{node} runs PL/pgSQL in it", lambda command=command: run(*command).code == 0)
-    return [f"{scheme}://postgres@{node['address']}:5432/{name}" for node in demo.nodes.values()]
+    return [f"{scheme}://{owner}@{node['address']}:5432/{name}" for node in demo.nodes.values()]
 
 
 def python(folder, *words, **environment):

@@ -50,7 +50,7 @@ def exporter(demo, log):
             return response.read().decode()
         return ""
 
-    source = f"postgresql://postgres@{demo.nodes['n1']['address']}/postgres?sslmode=disable"
+    source = f"postgresql://exporter@{demo.nodes['n1']['address']}/postgres?sslmode=disable"
     with log.open("w") as out, subprocess.Popen(
             ["/usr/bin/prometheus-postgres-exporter", f"--web.listen-address={address}", f"--extend.query-path={demo.path}/queries.yaml"],
             env={"DATA_SOURCE_NAME": source}, stdout=out, stderr=out) as process:
@@ -72,7 +72,7 @@ def the_exporter_reports_the_cluster(demo):
     with session(demo, "n2") as second, session(demo, "n3") as third:
         wait_until(second, "SELECT pg_database_size('postgres') >= 0", [(True,)])
         expect(second, "CREATE EXTENSION pg_stat_statements", "CREATE TABLE reading (id int PRIMARY KEY, body text)",
-               "SELECT pg_stat_reset()")
+               "CREATE USER exporter IN ROLE pg_monitor", "SELECT pg_stat_reset()")
         for one, first in ((second, 1), (third, 501)):
             expect(one, f"INSERT INTO reading SELECT i, md5(i::text) FROM generate_series({first}, {first + 499}) i",
                    ("SELECT 1 / 0", "22012"))

@@ -6,21 +6,23 @@ Its schema.rb must be the one that it gets from PostgreSQL."""
 import difflib
 import shutil
 
+from applications.postgres_applications import wait_for_ordinary_role
 from demo_cluster import HERE, claim, main, run, wait_for
 from e2e_sql import SqlCluster
 
 APPLICATION = HERE / "applications/postgres_applications/rails"
 
 
-def rails(folder, host, *tasks):
-    done = run("ruby", folder / "bin/rails", *tasks, timeout=600, environment={"PGHOST": host})
+def rails(folder, host, *tasks, user="hotel"):
+    done = run("ruby", folder / "bin/rails", *tasks, timeout=600, environment={"PGHOST": host, "PGUSER": user})
     claim(done.code == 0, f"rails {' '.join(tasks)} succeeds", done.out[-4000:], done.err[-4000:])
     return done.out
 
 
 def schema_from_postgres(folder):
     shutil.copytree(APPLICATION, folder)
-    done = run(HERE / "sql/peer", "ruby", folder / "bin/rails", "db:create", "db:migrate", timeout=600)
+    done = run(HERE / "sql/peer", "ruby", folder / "bin/rails", "db:create", "db:migrate", timeout=600,
+               environment={"PGUSER": "postgres"})
     claim(done.code == 0, "the migrations run on PostgreSQL", done)
     return (folder / "db/schema.rb").read_text()
 
@@ -38,11 +40,15 @@ def rails_runs_an_application(demo):
               "\n".join(difflib.unified_diff(expected.splitlines(), dumped.splitlines(), lineterm="")))
 
     def create_databases():
+        demo.psql("n1", "CREATE USER hotel CREATEDB")
+        wait_for_ordinary_role(demo, "hotel", "postgres")
         rails(folder, first, "db:create")
         for node in demo.nodes:
             for name in ("hotel_development", "hotel_test"):
                 command = ["psql", "-X", *demo.at(node), "-c", "SELECT '::1'::inet", name]
                 wait_for(f"{node} serves {name}", lambda command=command: run(*command).code == 0)
+        for name in ("hotel_development", "hotel_test"):
+            wait_for_ordinary_role(demo, "hotel", name)
 
     create_databases()
     rails(folder, first, "db:migrate")
@@ -53,7 +59,8 @@ def rails_runs_an_application(demo):
     (folder / "db/schema.rb").unlink()
     rails(folder, third, "db:schema:dump")
     claim_schema("after it was loaded")
-    report = rails(folder, third, "test")
+    # Fixtures disable the triggers of foreign keys, which PostgreSQL too allows only a superuser.
+    report = rails(folder, third, "test", user="postgres")
     claim("8 runs, " in report and " 0 failures, 0 errors, 0 skips" in report, "its tests pass", report)
 
 

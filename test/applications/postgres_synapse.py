@@ -2,17 +2,16 @@
 """Synapse, the Matrix homeserver, runs unmodified on three nodes. It builds its indexes concurrently in the background, and searches
 messages and users through GIN indexes."""
 
-from applications.postgres_applications import SOURCES, claim_finished, python
+from applications.postgres_applications import SOURCES, claim_finished, new_database, python
 from demo_cluster import main, run, wait_for
 from e2e_sql import SqlCluster
 
 
 def synapse_chats_and_searches(demo):
-    demo.psql("n1", "CREATE DATABASE synapse ENCODING 'UTF8' LC_COLLATE 'C' LC_CTYPE 'C' TEMPLATE template0")
+    first, second, _ = new_database(demo, "synapse", options="ENCODING 'UTF8' LC_COLLATE 'C' LC_CTYPE 'C' TEMPLATE template0")
     for node in demo.nodes:
         command = ["psql", "-X", *demo.at(node), "-c", "CREATE TEMP TABLE probe (words tsvector)", "synapse"]
         wait_for(f"{node} stores a tsvector in it", lambda command=command: run(*command).code == 0)
-    first, second, _ = (f"postgresql://postgres@{node['address']}:5432/synapse" for node in demo.nodes.values())
     claim_finished(python("synapse", SOURCES / "synapse/chat.py", demo.path / "synapse", first, second))
 
 

@@ -6,7 +6,7 @@ import org.flywaydb.core.api.configuration.FluentConfiguration;
 
 public class Software {
   static FluentConfiguration configure(String[] arguments) {
-    return Flyway.configure().dataSource(arguments[0], "postgres", "").locations("filesystem:" + arguments[1]).cleanDisabled(false);
+    return Flyway.configure().dataSource(arguments[0], "app", "").locations("filesystem:" + arguments[1]).cleanDisabled(false);
   }
 
   public static void main(String[] arguments) {

@@ -1,8 +1,7 @@
-# libpq takes the server from PGHOST.
+# libpq takes the server from PGHOST, and the role from PGUSER.
 development: &default
   adapter: postgresql
   encoding: unicode
-  username: postgres
   database: hotel_development
 
 test:
