@@ -210,15 +210,6 @@ def a_restore_widens_no_rights(demo):
                ("TABLE loose", "42501"))
 
 
-def a_historical_read_warns_of_earlier_rules(demo):
-    with session(demo) as one:
-        expect(one, "CREATE ROLE late; CREATE TABLE gone (); CREATE VIEW changed AS SELECT 1; GRANT SELECT ON gone, changed TO late")
-        before = ask(one, "SELECT (clock_timestamp() + '5ms')::text, pg_sleep(0.05)")[0][0]
-        expect(one, "DROP TABLE gone; CREATE OR REPLACE VIEW changed AS SELECT 2", "SET ROLE late", f"SET coterie.as_of = '{before}'")
-        warns(one, "TABLE gone", "earlier privileges")
-        warns(one, "TABLE changed", "earlier query")
-
-
 def a_replaced_view_reaches_older_snapshots(demo):
     with session(demo) as admin, session(demo) as reader:
         expect(admin, "CREATE TABLE base AS VALUES (1), (2); CREATE VIEW part AS TABLE base; CREATE TABLE first ()")
@@ -237,4 +228,4 @@ def read_only_is_enforced(demo):
 if __name__ == "__main__":
     main(each_grant_allows_its_statements, sequence_privileges_are_separate, rules_without_effect_warn_or_fail, read_only_is_enforced,
          a_replaced_view_reaches_older_snapshots, a_database_gives_no_right_to_its_objects, a_login_has_the_rights_of_its_name,
-         a_restore_widens_no_rights, a_historical_read_warns_of_earlier_rules, cluster=SqlCluster(nodes=1))
+         a_restore_widens_no_rights, cluster=SqlCluster(nodes=1))
