@@ -180,3 +180,4 @@ COT_FEATURE(kLogicalReplication, 12)  // publications, replication slots and log
 COT_FEATURE(kSqlVectors, 12)  // the extension vector, with its types and indexes
 COT_FEATURE(kSqlSettingNames, 12)  // roles, databases and functions store the newest settings
 COT_FEATURE(kKafka44Settings, 12)  // the topic settings that Kafka 4.4 added
+COT_FEATURE(kWidenedRights, 13)  // users and roles record when they last gained a right
