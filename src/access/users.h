@@ -99,6 +99,7 @@ struct User {
   /// could otherwise accept it.
   std::map<std::uint64_t, std::int64_t> revoked_tokens{};
   ExternalAccount external{};
+  std::int64_t widened_ms = 0;  ///< see widening.h; needs Feature::kWidenedRights
   friend bool operator==(const User&, const User&) = default;
 
   bool is_external() const { return !external.issuer.empty(); }
@@ -107,6 +108,7 @@ struct User {
 struct Role {
   std::vector<Grant> grants;
   SqlRole sql{};
+  std::int64_t widened_ms = 0;  ///< as User::widened_ms
   friend bool operator==(const Role&, const Role&) = default;
 };
 

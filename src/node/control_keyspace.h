@@ -63,6 +63,9 @@ class ControlKeyspace final : public Control, public UserStore, public OperatorC
   bool stores_sql_roles() const override {
     return HasFeature(state_.map()->active_version, Feature::kSqlOwnership);
   }
+  bool stores_widened_rights() const override {
+    return HasFeature(state_.map()->active_version, Feature::kWidenedRights);
+  }
   bool stores_logins() const override {
     return HasFeature(state_.map()->active_version, Feature::kLogins);
   }

@@ -7,8 +7,10 @@
 
 #include "access/membership.h"
 #include "access/oidc.h"
+#include "access/widening.h"
 #include "node/access/in_flight.h"
 #include "node/access/oidc_logins.h"
+#include "node/access/row_security.h"
 #include "resilience/backoff.h"
 #include "security/scram.h"
 
@@ -265,9 +267,11 @@ const Rights* AccessControl::RightsOf(const Identity& identity) {
   const User* const user = Find(identity);
   if (user == nullptr) return nullptr;
   auto found = rights_.find(identity.user);
+  const bool is_new = found == rights_.end();
   if (found == rights_.end()) {
     found = rights_.emplace(identity.user, Rights(*users_, *user)).first;
   }
+  if (is_new) CloseMarkedDatabases(*users_, *user, &found->second);
   return &found->second;
 }
 
@@ -285,6 +289,9 @@ Task<Result<Refusal>> AccessControl::Change(Edit edit, Instant deadline) {
     auto next = std::make_shared<access::Users>(*from);
     const Refusal refusal = edit(*next);
     if (refusal != Refusal::kNone) co_return refusal;
+    const WallInterval date = world_.DateNow();
+    const std::int64_t now_ms = (date.earliest_ns / 2 + date.latest_ns / 2) / 1'000'000;
+    access::NoteWidenedRights(*from, *next, store_.stores_widened_rights() ? now_ms : 0);
     if (*next == *from) break;
     if (!store_.stores_logins() && access::HasLoginRecords(*next)) {
       co_return Fail(ErrorCode::kUnimplemented,

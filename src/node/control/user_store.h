@@ -16,6 +16,8 @@ class UserStore {
   virtual access::UsersPtr users() const = 0;
   /// Whether all nodes store access::SqlRole and Users::databases.
   virtual bool stores_sql_roles() const = 0;
+  /// Whether the cluster's active version has Feature::kWidenedRights.
+  virtual bool stores_widened_rights() const = 0;
   /// Whether the cluster's active version has Feature::kLogins.
   virtual bool stores_logins() const = 0;
   /// Notified after every change of them, and of the cluster map.

@@ -184,6 +184,7 @@ void ToProto(const std::string& name, const User& user, control::User* out) {
   out->set_connections_max(user.connections_max);
   out->set_requests_per_second(user.requests_per_second);
   PutSqlRole(user.sql, *out);
+  out->set_widened_ms(user.widened_ms);
   PutLogins(user, *out);
 }
 
@@ -205,18 +206,20 @@ User FromProto(const control::User& from) {
   user.connections_max = from.connections_max();
   user.requests_per_second = from.requests_per_second();
   user.sql = FromProto(from.sql());
+  user.widened_ms = from.widened_ms();
   GetLogins(from, user);
   return user;
 }
 
 Role FromProto(const control::Role& from) {
-  return {.grants = GrantsIn(from), .sql = FromProto(from.sql())};
+  return {.grants = GrantsIn(from), .sql = FromProto(from.sql()), .widened_ms = from.widened_ms()};
 }
 
 void ToProto(const std::string& name, const Role& role, control::Role* out) {
   out->set_name(name);
   PutGrants(role.grants, *out);
   PutSqlRole(role.sql, *out);
+  out->set_widened_ms(role.widened_ms);
 }
 
 /// Calls `put` for what `next` has anew or otherwise, `remove` for what it has no more.

@@ -39,6 +39,9 @@ class LaneControl final : public Control, public UserStore {
   bool stores_sql_roles() const override {
     return HasFeature(state_.map()->active_version, Feature::kSqlOwnership);
   }
+  bool stores_widened_rights() const override {
+    return HasFeature(state_.map()->active_version, Feature::kWidenedRights);
+  }
   bool stores_logins() const override {
     return HasFeature(state_.map()->active_version, Feature::kLogins);
   }

@@ -16,6 +16,7 @@ class FakeUserStore final : public node::UserStore {
 
   access::UsersPtr users() const override { return users_; }
   bool stores_sql_roles() const override { return upgraded; }
+  bool stores_widened_rights() const override { return upgraded; }
   bool stores_logins() const override { return upgraded; }
   bool upgraded = true;  ///< set by tests
   runtime::Notification& changed() override { return changed_; }
