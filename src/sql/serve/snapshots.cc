@@ -9,6 +9,7 @@
 #include "sql/run/scan/statement_snapshot.h"
 #include "sql/serve/portal.h"
 #include "sql/serve/sql_session.h"
+#include "sql/state/past_reads.h"
 #include "sql/state/snapshot_id.h"
 
 namespace coterie::sql {
@@ -90,6 +91,7 @@ Task<SqlStatus> SqlSession::ImportSnapshot(std::string identifier) {
     COT_CO_TRY(state_.settings.Set("coterie.as_of", time, /*local=*/true));
   }
   COT_CO_ASSIGN(const clock::HybridTime as_of, AsOf());
+  COT_CO_TRY(co_await PreparePastRead(&state_, as_of));
   std::unique_ptr<Work> work = NewWork(isolation, as_of);
   if (id && !imported) {
     COT_CO_ASSIGN(imported, co_await work->ImportSnapshot(id->snapshot));

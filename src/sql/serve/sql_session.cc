@@ -20,6 +20,7 @@
 #include "sql/state/fiber.h"
 #include "sql/state/node_memory.h"
 #include "sql/state/offloader.h"
+#include "sql/state/past_reads.h"
 #include "sql/types/type.h"
 
 namespace coterie::sql {
@@ -292,7 +293,7 @@ SqlResult<clock::HybridTime> SqlSession::AsOf() const {
   if (!state_.settings.Get("coterie.as_of").empty()) return at;
   // However old it may be, it has what the session wrote, and what it was told of.
   const std::string& token = state_.settings.Get("coterie.token");
-  clock::HybridTime least = state_.wrote_at;
+  clock::HybridTime least = std::max(state_.wrote_at, EarliestStaleReadTime(state_));
   if (!token.empty()) {
     std::uint64_t value = 0;
     const auto read = std::from_chars(token.data(), token.data() + token.size(), value);
@@ -308,6 +309,7 @@ SqlResult<clock::HybridTime> SqlSession::AsOf() const {
 Task<SqlStatus> SqlSession::Begin(txn::Isolation isolation, const PlanVariant* plan,
                                   bool may_retry) {
   COT_CO_ASSIGN(const clock::HybridTime as_of, AsOf());
+  if (as_of != clock::HybridTime()) COT_CO_TRY(co_await PreparePastRead(&state_, as_of));
   std::unique_ptr<Work> work = NewWork(isolation, as_of);
   // It saves the lock on the version, and runs again after any schema change.
   if (may_retry) work->relies_on_table_locks = false;

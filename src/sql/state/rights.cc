@@ -8,6 +8,7 @@
 #include "node/access/access_control.h"
 #include "sql/state/locks/schema_locks.h"
 #include "sql/state/object_rights.h"
+#include "sql/state/past_reads.h"
 
 namespace coterie::sql {
 
@@ -80,9 +81,7 @@ SqlStatus CheckPastPolicies(const SessionState& session, const Actor& actor, con
                             const Table& now) {
   if (&then == &now || ArePoliciesEqualFor(actor, then, now)) return {};
   const Settings& settings = session.settings;
-  const bool stale =
-      settings.Get("coterie.max_staleness") != "0" && settings.IsOn("transaction_read_only");
-  if (!stale && settings.Get("coterie.as_of").empty()) {
+  if (PastReadTime(session) == clock::HybridTime()) {
     // Below repeatable read, the catalog is as new as the statement.
     if (settings.Get("transaction_isolation").starts_with("read ")) return {};
     return Refuse("40001", fmt::format("could not serialize access due to a concurrent change of "
@@ -204,7 +203,7 @@ std::uint64_t PlanStamp(const SessionState& session) {
   const std::uint64_t others =
       (session.database.revocations_seen << 32U) | (roles.switched ? roles.switched->id : 0);
   return ((roles.users_revision << 1U) | (roles.row_security ? 1U : 0U)) ^
-         (others * kStampMultiplier);
+         ((others ^ (PastPlanStamp(session) * kStampMultiplier)) * kStampMultiplier);
 }
 
 SqlStatus CheckMayChange(const SessionState& session) {
@@ -256,14 +255,17 @@ SqlStatus CheckRights(const SessionState& session, const TableUses& uses, bool l
   if (uses.empty()) return {};
   SqlStatus known = CheckMayChange(session);
   if (!known && ChangesSharedTables(session, uses, locks)) return known;
-  return CheckUses(session, *CurrentActor(session), uses);
+  const ActorPtr actor = CurrentActor(session);
+  COT_TRY(CheckUses(session, *actor, uses));
+  return CheckPastUses(session, *actor, uses);
 }
 
 SqlStatus CheckRightsOf(const SessionState& session, std::string_view role, const TableUses& uses,
                         bool /*locks*/) {
   if (uses.empty()) return {};
   COT_ASSIGN(const ActorPtr actor, ActorNamed(session, role));
-  return CheckUses(session, *actor, uses);
+  COT_TRY(CheckUses(session, *actor, uses));
+  return CheckPastUses(session, *actor, uses);
 }
 
 bool HasAnyPrivilege(const SessionState& session, const Table& relation, Privileges privileges) {
@@ -302,6 +304,7 @@ SqlStatus CheckOwner(const SessionState& session, const Table& relation) {
 }
 
 SqlStatus CheckMayExecute(const SessionState& session, const catalog::Function& function) {
+  COT_TRY(CheckPastCall(session, function));
   const Catalog* const newest = NewerCatalogFor(session, function.oid());
   const FunctionPtr newer = newest != nullptr ? newest->FindFunction(function.oid()) : nullptr;
   const catalog::Security& security = (newer != nullptr ? *newer : function).security();
@@ -331,6 +334,7 @@ bool MayShowColumn(const SessionState& session, const Table& table, int column) 
   const Table& now = newer != nullptr ? *newer : table;
   if (IsRowSecurityActive(session, now)) return false;
   const ActorPtr actor = CurrentActor(session);
+  if (!MayShowPastColumn(session, *actor, table, column)) return false;
   const Privileges held =
       HeldOn(session, *actor, now).privileges | HeldOnColumn(*actor, now, column).privileges;
   return (held & privilege::kSelect) != 0;

@@ -191,6 +191,7 @@ class Work : public runtime::ListNode {
   /// It can only end, and without effect.
   void Abandon();
   txn::Isolation isolation() const { return isolation_; }
+  clock::HybridTime as_of() const { return as_of_; }
   /// Whether it is to lock what it writes, until it has locked very much: then nobody makes it
   /// begin anew. At repeatable read that would not help: what others have written since is a
   /// conflict.
