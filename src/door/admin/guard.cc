@@ -47,6 +47,8 @@ Status CheckPermission(const Route& route, const Call& call) {
         return Ok();
       for (const access::Access one : {needed.access, needed.also}) {
         if (rights->AllowsAll(one, call.name())) continue;
+        if (rights->in_sql().AllowsAll(one, call.name()))
+          return Fail(ErrorCode::kPermissionDenied, access::LacksBypass(user, call.name()));
         const bool needs_admin =
             call.name() == access::kFileGrants && !rights->AllowsAll(access::kAdmin, call.name());
         return Fail(ErrorCode::kPermissionDenied,
@@ -111,6 +113,8 @@ Status Call::PermitReading(const access::Range& keys) const {
   if (held == nullptr || held->administers() ||
       held->AllowsRange(access::kRead, name(), keys.begin, keys.end))
     return Ok();
+  if (user && held->in_sql().AllowsRange(access::kRead, name(), keys.begin, keys.end))
+    return Fail(ErrorCode::kPermissionDenied, access::LacksBypass(user->user, name()));
   return Fail(ErrorCode::kPermissionDenied,
               access::LacksPermission(user ? user->user : "", access::kRead, name() + " keys",
                                       ToText(keys)));
