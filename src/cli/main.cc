@@ -177,6 +177,18 @@ void AddNeededCommands(Command& app, Run& run, std::string_view first_argument) 
   for (const CommandFamily& family : kCommandFamilies) family.add(app, run);
 }
 
+/// Every user of the machine can read a process's arguments, and an import may run for days. A
+/// password can be anywhere in a URL or a connection string, so all of it is overwritten.
+void HideConnectionStrings(std::span<char*> arguments) {
+  for (char* const argument : arguments) {
+    const std::string_view text = argument;
+    const bool is_url = text.contains("://") && (text.contains('@') || text.contains('?'));
+    const bool names_secret =
+        text.contains("password") || text.contains("secret") || text.contains("scram_");
+    if (is_url || (names_secret && text.contains('='))) std::fill_n(argument, text.size(), '*');
+  }
+}
+
 int Main(std::span<char*> arguments) {
   KeepFilesPrivate();
   Command app("coterie",
@@ -193,6 +205,8 @@ int Main(std::span<char*> arguments) {
     SuggestFlag(app, arguments);
     return kExitUsage;
   }
+  if (arguments.size() > 1 && std::string_view(arguments[1]) == "import")
+    HideConnectionStrings(arguments.subspan(2));
   return run();
 }
 

@@ -100,8 +100,8 @@ void AddImportPostgres(Command& parent, Run& run) {
                    "apply the last changes, copy the sequences, compare all tables, and end");
   command->AddFlag("--abort", options->abort,
                    "end an unfinished import, and drop its slot and publication at the source");
-  command->AddFlag("--privileges", spec.privileges,
-                   "also copy owners and privileges; their roles must exist here");
+  command->AddFlag("--ignore-locale", spec.ignores_locale,
+                   "let the target sort text in another way; a new one then sorts by bytes");
   command->AddFlag("--ignore-schema-changes", spec.ignores_schema_changes,
                    "cut over although the source's schema has changed since the import began");
   command->AddOption("--pg-dump", spec.pg_dump, "a pg_dump that is not older than the source")

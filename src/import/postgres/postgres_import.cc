@@ -9,6 +9,7 @@
 #include "base/coding.h"
 #include "base/text.h"
 #include "client/process.h"
+#include "import/postgres/database.h"
 #include "import/postgres/follower.h"
 #include "import/postgres/table_rows.h"
 #include "security/scram.h"
@@ -106,8 +107,13 @@ class ImportAttempt {
     return PgConnection::Open({.role = "source", .url = spec_.source, .replication = true});
   }
 
-  DumpOptions dump_options() const {
-    return {.program = spec_.pg_dump, .url = spec_.source, .privileges = spec_.privileges};
+  /// The database's come first, since they decide whether a grant on a table lets a role connect.
+  PgResult<std::vector<Definition>> ReadDefinitions() {
+    COT_ASSIGN(std::vector<Definition> all, DefineDatabase(source_, target_.database()));
+    COT_ASSIGN(const std::vector<Definition> objects,
+               DumpSchema({.program = spec_.pg_dump, .url = spec_.source}));
+    all.insert(all.end(), objects.begin(), objects.end());
+    return all;
   }
 
   static std::string PublicationStatement(const std::string& name,
@@ -124,9 +130,15 @@ class ImportAttempt {
     if (source_.version() < kOldestVersion)
       return Stop("the source must be PostgreSQL 12 or later");
     const bool follows = spec_.mode != Mode::kCopy;
-    COT_ASSIGN(std::vector<Definition> definitions, DumpSchema(dump_options()));
+    COT_ASSIGN(std::vector<Definition> definitions, ReadDefinitions());
+    COT_ASSIGN(const RoleObstacles roles, FindRoleObstacles(source_, target_));
     COT_ASSIGN(std::vector<std::string> found,
-               FindObstacles(source_, target_, definitions, follows));
+               FindObstacles(source_, target_, definitions, roles.missing, follows));
+    found.insert(found.begin(), roles.lines.begin(), roles.lines.end());
+    if (!spec_.ignores_locale) {
+      COT_ASSIGN(std::string locale, FindLocaleObstacle(source_, target_));
+      if (!locale.empty()) found.push_back(std::move(locale));
+    }
     if (follows) {
       COT_ASSIGN(const std::vector<SourceTable> tables, ListTables(source_));
       const auto published =
@@ -143,8 +155,6 @@ class ImportAttempt {
     }
     COT_ASSIGN(const std::vector<std::string> warnings, FindWarnings(source_));
     for (const std::string& warning : warnings) ReportStep("warning: " + warning);
-    if (!spec_.privileges)
-      ReportStep("note: owners and privileges are copied only with --privileges.");
     run_.result.outcome = "Everything can be moved.";
     return definitions;
   }
@@ -301,7 +311,7 @@ class ImportAttempt {
   }
 
   PgStatus CheckSameSchema() {
-    COT_ASSIGN(const std::vector<Definition> now, DumpSchema(dump_options()));
+    COT_ASSIGN(const std::vector<Definition> now, ReadDefinitions());
     std::map<std::pair<std::string, std::string>, int> counts;
     // pg_dump appends the settings for the next object to a definition.
     const auto statements = [](const Definition& one) {
@@ -312,6 +322,7 @@ class ImportAttempt {
     for (const Definition& one : state_.definitions) --counts[statements(one)];
     std::vector<std::string>& changed = run_.result.details;
     for (const auto& [definition, count] : counts) {
+      if (definition.first.starts_with(kReadOnlySetting)) continue;
       if (count != 0 && (changed.empty() || changed.back() != definition.first))
         changed.push_back(definition.first);
     }
@@ -378,6 +389,7 @@ PgStatus RunAttempt(ImportRun& run) {
   COT_ASSIGN(PgConnection source, PgConnection::Open({.role = "source", .url = spec.source}));
   COT_ASSIGN(PgConnection cluster, PgConnection::Open({.role = "target", .url = spec.target}));
   run.has_connected = true;
+  COT_TRY(cluster.Execute("SET default_transaction_read_only = off"));
   COT_ASSIGN(const auto own,
              cluster.Query("SELECT current_setting('coterie.slot_retention', true)"));
   if (own[0][0].empty()) return Stop("the target is not Coterie, or is an older release");
@@ -387,13 +399,19 @@ PgStatus RunAttempt(ImportRun& run) {
              cluster.Query("SELECT FROM pg_database WHERE datname = " + QuoteText(name)));
   if (found.empty() && name != cluster.database()) {
     if (run.has_state) return Stop("the target database has been dropped");
-    COT_TRY(cluster.Execute("CREATE DATABASE " + QuoteName(name)));
+    COT_ASSIGN(const std::string locale, LocaleOptionsOf(source));
+    COT_TRY(cluster.Execute("CREATE DATABASE " + QuoteName(name) +
+                            (spec.ignores_locale ? "" : locale)));
     run.has_created_database = true;
   }
   PgStatus done;
   {
     COT_ASSIGN(PgConnection target,
                PgConnection::Open({.role = "target", .url = spec.target, .database = name}));
+    // A resumed import would otherwise run with the settings that it has copied.
+    COT_TRY(target.Execute(
+        "SET default_transaction_read_only = off; SET session_replication_role = origin; "
+        "SET default_transaction_isolation = 'read committed'"));
     done = ImportAttempt(run, std::move(source), std::move(target)).Run();
   }
   // It was needed only to try the definitions.

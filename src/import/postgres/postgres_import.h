@@ -13,7 +13,7 @@ struct PostgresImportSpec {
   std::string database;  ///< "": named as the source's
   std::string pg_dump = "pg_dump";
   enum class Mode : std::uint8_t { kCopy, kCheck, kFollow, kCutover, kAbort } mode = Mode::kCopy;
-  bool privileges = false;
+  bool ignores_locale = false;  ///< the target may sort text in another way than the source
   bool ignores_schema_changes = false;
   /// Asked about once a second while it follows the source.
   std::function<bool()> stops = [] { return false; };

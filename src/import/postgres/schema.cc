@@ -1,8 +1,10 @@
 #include "import/postgres/schema.h"
 
 #include <fmt/format.h>
+#include <sys/mman.h>
 
 #include <algorithm>
+#include <cstdio>
 
 #include "base/text.h"
 #include "client/process.h"
@@ -31,15 +33,6 @@ WHERE c.relkind = 'r' AND c.relpersistence <> 't'
 ORDER BY c.oid, a.attnum)";
 
 constexpr const char* kWarnings = R"(
-SELECT format('the source sorts text by %s. Here it is sorted by bytes, unless the database was '
-              'created with an ICU locale.', datcollate)
-FROM pg_database WHERE datname = current_database() AND datcollate !~ '^(C($|[.])|POSIX$)'
-UNION ALL
-SELECT format('the setting %s of the database%s is not copied. Set it here too.', unnest(setconfig),
-              CASE WHEN setrole <> 0 THEN ' for role ' || setrole::regrole END)
-FROM pg_db_role_setting s JOIN pg_database d ON d.oid = s.setdatabase
-WHERE datname = current_database()
-UNION ALL
 SELECT format('PostgreSQL cannot follow the updates of table %s on the way back, because it has no '
               'primary key and its column %I has no equality.', c.oid::regclass, attname)
 FROM pg_class c JOIN pg_attribute a ON a.attrelid = c.oid AND NOT attisdropped
@@ -47,32 +40,58 @@ WHERE relkind = 'r' AND atttypid = ANY ('{json,json[],xml,xml[],jsonpath}'::regt
   AND NOT EXISTS (SELECT FROM pg_index WHERE indrelid = c.oid AND (indisprimary OR indisreplident))
 )";
 
-/// Takes the password out of the URL, since other users can see a program's arguments.
-std::pair<std::string, std::string> SplitPassword(const std::string& url) {
+/// A connection string with its secrets taken out, since other users see a program's arguments.
+struct DumpConnection {
+  std::string dbname;
+  std::string password{};
+  /// The other secrets, such as `sslpassword`, as lines of a service file: they have no variable.
+  std::string service_lines{};
+};
+
+PgResult<DumpConnection> SplitSecrets(const std::string& url) {
   const std::unique_ptr<PQconninfoOption, decltype(&PQconninfoFree)> options(
       PQconninfoParse(url.c_str(), nullptr), PQconninfoFree);
-  if (options == nullptr) return {url, ""};  // the name of a database
-  std::string rest;
-  std::string password;
+  if (options == nullptr) return DumpConnection{.dbname = url};  // the name of a database
+  DumpConnection out{.dbname = ""};
+  bool has_service = Environment("PGSERVICE").has_value();
   for (const PQconninfoOption* one = options.get(); one->keyword != nullptr; ++one) {
     if (one->val == nullptr) continue;
-    if (std::string_view(one->keyword) == "password") {
-      password = one->val;
-      continue;
+    const std::string_view keyword = one->keyword;
+    const std::string_view value = one->val;
+    has_service = has_service || keyword == "service";
+    if (keyword == "password") {
+      out.password = value;
+    } else if (one->dispchar[0] == '*' || keyword.starts_with("scram_")) {
+      if (value.contains('\n')) return Stop(fmt::format("{} contains a line break", keyword));
+      out.service_lines += fmt::format("{}={}\n", keyword, value);
+    } else {
+      out.dbname += fmt::format("{}='", keyword);
+      for (const char c : value) {
+        if (c == '\'' || c == '\\') out.dbname += '\\';
+        out.dbname += c;
+      }
+      out.dbname += "' ";
     }
-    rest += fmt::format("{}='", one->keyword);
-    for (const char c : std::string_view(one->val)) {
-      if (c == '\'' || c == '\\') rest += '\\';
-      rest += c;
-    }
-    rest += "' ";
   }
-  return {rest, password};
+  if (has_service && !out.service_lines.empty())
+    return Stop("with a service, secrets such as sslpassword must be in the service file");
+  return out;
 }
 
-PgResult<std::string> RunPgDump(std::vector<std::string> words, const std::string& password) {
+PgResult<std::string> RunPgDump(std::vector<std::string> words, const DumpConnection& connection) {
+  words.push_back("--dbname=" + connection.dbname);
   std::vector<std::string> variables;
-  if (!password.empty()) variables.push_back("PGPASSWORD=" + password);
+  if (!connection.password.empty()) variables.push_back("PGPASSWORD=" + connection.password);
+  // The file is only in memory, and pg_dump inherits it.
+  std::unique_ptr<std::FILE, int (*)(std::FILE*)> file(nullptr, std::fclose);
+  if (!connection.service_lines.empty()) {
+    file.reset(fdopen(memfd_create("service", 0), "w"));
+    const std::string text = "[import]\n" + connection.service_lines;
+    if (file == nullptr || std::fputs(text.c_str(), file.get()) < 0 || std::fflush(file.get()) != 0)
+      return Stop("cannot create a service file for pg_dump");
+    variables.emplace_back("PGSERVICE=import");
+    variables.push_back(fmt::format("PGSERVICEFILE=/proc/self/fd/{}", fileno(file.get())));
+  }
   Result<std::string> out = OutputOfProgram(std::move(words), std::move(variables));
   if (out) return std::move(*out);
   if (out.error().code != ErrorCode::kNotFound) return Stop(out.error().message);
@@ -167,7 +186,7 @@ PgResult<std::vector<SourceTable>> ListTables(PgConnection& source) {
 }
 
 PgResult<std::vector<Definition>> DumpSchema(const DumpOptions& options) {
-  const auto split = SplitPassword(options.url);
+  COT_ASSIGN(const DumpConnection connection, SplitSecrets(options.url));
   std::vector<Definition> all;
   for (const auto stage : {Definition::Stage::kBeforeRows, Definition::Stage::kAfterRows}) {
     std::vector<std::string> words{
@@ -178,10 +197,8 @@ PgResult<std::vector<Definition>> DumpSchema(const DumpOptions& options) {
         "--no-publications",
         "--no-subscriptions",
         "--no-tablespaces",
-        "--dbname=" + split.first,
         stage == Definition::Stage::kBeforeRows ? "--section=pre-data" : "--section=post-data"};
-    if (!options.privileges) words.insert(words.end(), {"--no-owner", "--no-privileges"});
-    COT_ASSIGN(const std::string dump, RunPgDump(std::move(words), split.second));
+    COT_ASSIGN(const std::string dump, RunPgDump(std::move(words), connection));
     AddDefinitions(dump, stage, all);
   }
   std::vector<Definition> ordered;
@@ -216,6 +233,7 @@ PgResult<std::vector<std::string>> FindWarnings(PgConnection& source) {
 
 PgResult<std::vector<std::string>> FindObstacles(PgConnection& source, PgConnection& target,
                                                  const std::vector<Definition>& definitions,
+                                                 const std::vector<std::string>& missing_roles,
                                                  bool follows) {
   std::vector<std::string> out;
   if (follows) COT_TRY(AddObstaclesToFollowing(source, out));
@@ -229,6 +247,10 @@ PgResult<std::vector<std::string>> FindObstacles(PgConnection& source, PgConnect
     if (!read) out.push_back(fmt::format("TABLE {}: {}", table.name, read.error().message));
   }
   COT_TRY(target.Execute(std::string("BEGIN; ") + kDefinitionSettings));
+  for (const std::string& role : missing_roles) {
+    if (!target.Execute("SAVEPOINT one; CREATE ROLE " + QuoteName(role) + "; RELEASE one"))
+      COT_TRY(target.Execute("ROLLBACK TO one; RELEASE one"));
+  }
   for (const Definition& one : definitions) {
     const auto ran = target.Execute("SAVEPOINT one; " + one.sql + "\n; RELEASE one");
     if (ran) continue;

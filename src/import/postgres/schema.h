@@ -44,18 +44,19 @@ struct Definition {
 struct DumpOptions {
   std::string program;
   std::string url;
-  bool privileges = false;
 };
 /// Runs pg_dump, and returns the definitions in an order in which they can be run.
 PgResult<std::vector<Definition>> DumpSchema(const DumpOptions& options);
 
 /// What keeps the import from starting, each as a line for people. It tries the definitions in a
 /// transaction that it rolls back. `follows`: the source must be able to publish its changes.
+/// `missing_roles` are created in that transaction, so that they fail no definition.
 PgResult<std::vector<std::string>> FindObstacles(PgConnection& source, PgConnection& target,
                                                  const std::vector<Definition>& definitions,
+                                                 const std::vector<std::string>& missing_roles,
                                                  bool follows);
 
-/// What will differ after the import, or hinder the way back, each as a line for people.
+/// What will hinder the way back, each as a line for people.
 PgResult<std::vector<std::string>> FindWarnings(PgConnection& source);
 
 /// What pg_dump's scripts expect of the session that runs them.
