@@ -135,7 +135,8 @@ def a_source_may_change_while_it_is_followed(demo):
     following = start_following(demo, "moving")
     try:
         following.waits_for("caught up", "the import follows")
-        claim("TimeZone=Asia/Tokyo" in following.output(), "it warns of the database's settings", following.output())
+        claim(rows(connect(url(demo)), "SELECT 1 FROM pg_db_role_setting WHERE 'TimeZone=Asia/Tokyo' = ANY (setconfig)") == [(1,)],
+              "the database's settings are copied")
         claim(demo.coterie(*import_words(demo, "moving")).code == 4, "a run without --follow is refused")
         for statement in ("INSERT INTO g VALUES (1, 'A'), (1, 'B')", "UPDATE bag SET n = n + 1", "INSERT INTO a VALUES (1, 1)",
                           "ALTER TABLE a RENAME old TO new; INSERT INTO a VALUES (2, 2)", "CREATE TABLE late AS SELECT 1 AS n"):
