@@ -177,6 +177,7 @@ coterie_cluster_test(redis_topic_long protocols/redis/redis_topic_long.py TIMEOU
 coterie_cluster_test(plpgsql_drawn_long protocols/postgres/e2e_plpgsql_drawn.py ENVIRONMENT PROGRAMS=2000 SEED=2 TIMEOUT 7200)
 coterie_cluster_test(sql_drawn_long protocols/postgres/e2e_sql_drawn.py ENVIRONMENT STATEMENTS=100000 SEED=3 TIMEOUT 7200)
 coterie_cluster_test(sql_drawn_names_long protocols/postgres/e2e_sql_drawn_names.py ENVIRONMENT SEEDS=4-40 TIMEOUT 3600)
+coterie_cluster_test(sql_drawn_privileges_long protocols/postgres/e2e_sql_drawn_privileges.py ENVIRONMENT SEEDS=5-100 TIMEOUT 7200)
 coterie_cluster_test(sql_encodings_long protocols/postgres/e2e_sql_encodings.py ENVIRONMENT STRIDE=1)
 coterie_cluster_test(sql_interleavings_long protocols/postgres/e2e_sql_interleavings.py ARGS behave ENVIRONMENT SEEDS=1001-6000 TIMEOUT 7200)
 coterie_cluster_test(sql_interleavings_nodes_long protocols/postgres/e2e_sql_interleavings.py
