@@ -127,6 +127,7 @@ COT_FEATURE(kCqlViews, 11)  // the materialized views of CQL tables
 COT_FEATURE(kConsulQueries, 11)  // Consul's prepared queries and user events
 COT_FEATURE(kFilePermissions, 12)  // buckets that enforce the permissions of their files
 COT_FEATURE(kStrictGrants, 12)  // grants on cql:* and redis:*; DROP TABLE can revoke grants
+COT_FEATURE(kRedisDatabaseGrants, 13)  // grants on redis:databases
 COT_FEATURE(kCqlExactClustering, 12)  // rows keep the scale of decimal clustering values
 COT_FEATURE(kFailedAgentChecks, 12)  // the unchecked instances of a failed agent are critical
 COT_FEATURE(kSpreadAllData, 12)  // chunks, voters and all replicas spread over data centers
