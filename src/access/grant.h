@@ -30,9 +30,11 @@ Range Prefix(std::string_view prefix);
 
 /// The name that stands for every keyspace, those to come included.
 inline constexpr std::string_view kEveryKeyspace = "*";
-/// The name that stands for the default keyspaces of Redis's databases: redis, and redis1 to
-/// redis15.
-inline constexpr std::string_view kEveryRedisDatabase = "redis:*";
+/// The name that stands for the databases that hold only Redis's data, those to come included
+/// (RedisKeyspaces). It needs Feature::kRedisDatabaseGrants.
+inline constexpr std::string_view kEveryRedisDatabase = "redis:databases";
+/// The same for only those that are named redis, or redis1 to redis15.
+inline constexpr std::string_view kDefaultRedisDatabases = "redis:*";
 
 struct Grant {
   std::string keyspace;

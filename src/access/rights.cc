@@ -37,14 +37,6 @@ void Merge(std::vector<Range>& ranges) {
   ranges = std::move(merged);
 }
 
-std::vector<std::string> DefaultRedisKeyspaces() {
-  constexpr int kDatabases = 16;
-  std::vector<std::string> names = {"redis"};
-  for (int number = 1; number < kDatabases; ++number)
-    names.push_back("redis" + std::to_string(number));
-  return names;
-}
-
 std::vector<Principal> InheritedRoles(const Users& users, const User& user) {
   std::vector<Principal> out;
   const std::set<RoleId> ids = RolesOf(users, {.name = "", .user = &user}, Follow::kInherited);
@@ -56,7 +48,8 @@ std::vector<Principal> InheritedRoles(const Users& users, const User& user) {
 
 }  // namespace
 
-Rights::Rights(const Users& users, const User& user) : root_(user.roles.contains(kRoot)) {
+Rights::Rights(const Users& users, const User& user, const RedisKeyspaces& redis)
+    : root_(user.roles.contains(kRoot)) {
   std::vector<const Grant*> grants;
   const auto collect = [&](const std::vector<Grant>& of) {
     for (const Grant& grant : of) grants.push_back(&grant);
@@ -75,8 +68,11 @@ Rights::Rights(const Users& users, const User& user) : root_(user.roles.contains
   for (const Grant* grant : grants) {
     const bool every = grant->keyspace == kEveryKeyspace || COT_ACCESS_MUTANT(kOneKeyspace);
     add(every ? every_ : named_[grant->keyspace], *grant);
-    if (grant->keyspace != kEveryRedisDatabase) continue;
-    for (const std::string& name : DefaultRedisKeyspaces()) add(named_[name], *grant);
+    if (grant->keyspace == kEveryRedisDatabase) {
+      for (const std::string& name : redis.all) add(named_[name], *grant);
+    } else if (grant->keyspace == kDefaultRedisDatabases) {
+      for (const std::string& name : redis.defaults) add(named_[name], *grant);
+    }
   }
   OfKeyspace& files = named_[kFileGrants];
   for (auto& [name, ranges] : named_) {

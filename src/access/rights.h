@@ -12,6 +12,13 @@
 
 namespace coterie::access {
 
+/// The keyspaces that the grants of Redis's key patterns cover. They follow from the cluster map.
+struct RedisKeyspaces {
+  std::vector<std::string> all;       ///< for kEveryRedisDatabase
+  std::vector<std::string> defaults;  ///< for kDefaultRedisDatabases
+  friend bool operator==(const RedisKeyspaces&, const RedisKeyspaces&) = default;
+};
+
 /// What one user may do: its own grants and those of its roles put together. A range is allowed if
 /// every key in it is, by however many grants. Immutable; made in time linear in the grants,
 /// asked in logarithmic.
@@ -19,7 +26,7 @@ class Rights {
  public:
   /// None.
   Rights() = default;
-  Rights(const Users& users, const User& user);
+  Rights(const Users& users, const User& user, const RedisKeyspaces& redis = {});
 
   bool AllowsKey(Access access, std::string_view keyspace, std::string_view key) const;
   /// The keys from `begin` on, up to before `end`; "": to the last. Of an empty range `begin`.

@@ -225,25 +225,20 @@ Task<CqlStatus> BuildIndexes(Engine* engine, std::string keyspace_name, std::str
   }
 }
 
-bool DropsCqlTable(const Definition& definition) {
-  return definition.object == Definition::Object::kTable && definition.action == Action::kDrop;
-}
-
-/// The table whose grants end with `definition`, or "".
-Task<CqlResult<std::string>> TableToRevoke(Engine* engine, const Definition* definition) {
-  if (!DropsCqlTable(*definition)) co_return std::string();
-  COT_CO_ASSIGN(const bool strict, co_await UsesStrictGrants(engine));
-  co_return strict ? definition->name.name : std::string();
+/// The table or view whose grants end with `definition`, or "".
+CqlResult<std::string> TableToRevoke(Engine& engine, std::string_view keyspace,
+                                     const Definition& definition) {
+  const bool has_grants = definition.object == Definition::Object::kTable ||
+                          definition.object == Definition::Object::kView;
+  if (!has_grants || definition.action != Action::kDrop) return std::string();
+  const std::string& table = definition.name.name;
+  if (HasFeature(engine.control().map()->active_version, Feature::kStrictGrants)) return table;
+  if (!HasTableGrants(engine, keyspace, table)) return std::string();
+  return Invalid("Revoke the grants on {} first; DROP does that from cluster version 12 on", table);
 }
 
 /// Tells the client where a definition has another effect than in Cassandra.
-void WarnOfDifferences(const Call& call, const Definition& definition, Response& response) {
-  if (DropsCqlTable(definition) &&
-      HasTableGrants(call.engine, call.KeyspaceOf(definition.name), definition.name.name)) {
-    response.warnings.emplace_back(
-        "The grants on this table stay, and apply to a new table of its name. After `coterie set "
-        "strict_grants yes`, DROP TABLE revokes them.");
-  }
+void WarnOfDifferences(const Definition& definition, Response& response) {
   for (const auto& [name, option] : definition.options) {
     if (name == "cdc" && user_text::Lowercase(option.text) == "true") {
       response.warnings.emplace_back(
@@ -280,7 +275,7 @@ Task<CqlResult<Response>> DefineInKeyspace(const Call* call, const Definition* d
     if (creates_view) COT_TRY(CheckViewFilter(*call, keyspace, definition->name.name));
     return change;
   };
-  COT_CO_ASSIGN(const std::string revoked, co_await TableToRevoke(&engine, definition));
+  COT_CO_ASSIGN(const std::string revoked, TableToRevoke(engine, name, *definition));
   COT_CO_ASSIGN(SchemaChange change, co_await ChangeSchema(&engine, name, edit, revoked));
   const Status agreed = co_await engine.tables().AwaitSchema(
       StoredName(name), truncates,
@@ -290,7 +285,7 @@ Task<CqlResult<Response>> DefineInKeyspace(const Call* call, const Definition* d
                      Describe(agreed.error()));
   if (truncates) co_return Response();
   Response response = Changed(std::move(change));
-  if (revoked.empty()) WarnOfDifferences(*call, *definition, response);
+  WarnOfDifferences(*definition, response);
   if (creates_view) COT_CO_TRY(co_await BuildIndexes(&engine, name, definition->base.name));
   if (definition->object == Definition::Object::kIndex && definition->action == Action::kCreate) {
     const CqlStatus built = co_await BuildIndexes(&engine, name, definition->name.name);

@@ -38,8 +38,6 @@ class Engine {
     std::function<runtime::Task<Status>(keyspace::Promise, Instant)> alter_keyspace{};
     /// Has the node's other reactors call Learn. It may be empty.
     std::function<void(const std::string& keyspace, const std::string& text)> share_prepared{};
-    /// Reads the cluster setting strict_grants. Empty: it is off.
-    std::function<runtime::Task<Result<bool>>(Instant)> strict_grants{};
   };
   explicit Engine(Host host);
 

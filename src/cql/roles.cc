@@ -19,11 +19,8 @@ std::string Flag(bool value) { return std::string(1, value ? '\1' : '\0'); }
 
 access::Range AllTableKeys() { return {.begin = std::string(kAllTables), .end = ""}; }
 
-CqlResult<access::Grant> GrantOf(const Call& call, const Access& statement, bool strict) {
-  // A REVOKE covers both forms, whatever the setting was at the GRANT.
-  const bool scoped = strict || statement.action != Action::kGrant;
-  access::Grant grant{.keyspace = std::string(scoped ? kEveryCqlKeyspace : access::kEveryKeyspace),
-                      .keys = access::AllKeys()};
+CqlResult<access::Grant> GrantOf(const Call& call, const Access& statement) {
+  access::Grant grant{.keyspace = std::string(kEveryCqlKeyspace), .keys = access::AllKeys()};
   for (const std::string& permission : statement.permissions) {
     if (permission != "all" && permission != "select" && permission != "modify") {
       return Invalid(
@@ -38,7 +35,7 @@ CqlResult<access::Grant> GrantOf(const Call& call, const Access& statement, bool
   grant.keyspace = StoredName(call.KeyspaceOf(*statement.resource));
   if (!statement.resource->name.empty()) grant.keys = access::OneKey(statement.resource->name);
   // SELECT and MODIFY allow the same on a keyspace as on all its tables.
-  if (strict && statement.action == Action::kGrant && statement.all_tables &&
+  if (statement.action == Action::kGrant && statement.all_tables &&
       (grant.access & access::kAdmin) != 0)
     grant.keys = AllTableKeys();
   return grant;
@@ -114,8 +111,8 @@ Refusal EditRole(Users& users, const Access& statement,
   return statement.superuser ? SetSuperuser(users, name, *statement.superuser) : Refusal::kNone;
 }
 
-/// A REVOKE on ALL KEYSPACES also covers a grant on every keyspace of the cluster, which is how
-/// it is stored without strict_grants. Sets `*beyond_cql` if it changes such a grant. One on a
+/// A REVOKE on ALL KEYSPACES also covers a grant on every keyspace of the cluster, which LIST
+/// shows as the same. Sets `*beyond_cql` if it changes such a grant. One on a
 /// keyspace or on all its tables covers both.
 Refusal RevokeCqlGrant(Users& users, const access::Holder& holder, access::Grant grant,
                        bool* beyond_cql) {
@@ -234,13 +231,6 @@ std::vector<std::string> PermissionNames(unsigned granted) {
   return names;
 }
 
-Task<CqlResult<bool>> UsesStrictGrants(Engine* engine) {
-  if (!engine->host().strict_grants) co_return false;
-  const Result<bool> strict = co_await engine->host().strict_grants(engine->Deadline());
-  if (!strict) co_return Refuse(Code::kOverloaded, "{}", Describe(strict.error()));
-  co_return *strict;
-}
-
 bool HasTableGrants(const Engine& engine, std::string_view keyspace, std::string_view table) {
   if (engine.host().access == nullptr) return false;
   const auto holds = [stored = StoredName(keyspace),
@@ -257,9 +247,8 @@ Task<CqlResult<Response>> RunAccess(const Call* call, const Access* statement) {
   node::AccessControl* const control = call->engine.host().access;
   if (control == nullptr) co_return Invalid("This node has no users");
   const bool lists = statement->action >= Action::kListRoles;
-  COT_CO_ASSIGN(const bool strict, co_await UsesStrictGrants(&call->engine));
   COT_CO_TRY(AuthorizeAccessStatement(*call, *statement));
-  COT_CO_ASSIGN(const access::Grant grant, GrantOf(*call, *statement, strict));
+  COT_CO_ASSIGN(const access::Grant grant, GrantOf(*call, *statement));
   // A grant can name a table that does not exist, and must stay revocable.
   if (statement->action != Action::kRevoke) COT_CO_TRY(CheckResource(*call, *statement));
   if (lists) {
@@ -275,10 +264,11 @@ Task<CqlResult<Response>> RunAccess(const Call* call, const Access* statement) {
       statement->password.transform(security::MakePassword);
   CqlStatus authorized;
   const node::AccessControl::Edit edit = [&](Users& users) {
-    bool beyond_cql =
-        statement->resource
-            ? call->engine.catalog()->Find(call->KeyspaceOf(*statement->resource)) == nullptr
-            : grant.keyspace == access::kEveryKeyspace && grant.access != 0;
+    // The table or keyspace may have been dropped meanwhile, and its name could be used again.
+    if (statement->action == Action::kGrant) authorized = CheckResource(*call, *statement);
+    if (!authorized) return Refusal::kBadGrant;
+    bool beyond_cql = statement->resource && call->engine.catalog()->Find(call->KeyspaceOf(
+                                                 *statement->resource)) == nullptr;
     const Refusal refusal = EditUsers(users, *statement, password, grant, &beyond_cql);
     if (beyond_cql) authorized = call->Authorize(access::kAdmin, access::kEveryKeyspace, "");
     return authorized ? refusal : Refusal::kBadGrant;  // any refusal discards the edit
@@ -301,20 +291,7 @@ Task<CqlResult<Response>> RunAccess(const Call* call, const Access* statement) {
   constexpr std::string_view kActions[] = {"create role", "alter role", "drop role", "grant role",
                                            "revoke role", "grant",      "revoke"};
   call->Audit(kActions[static_cast<int>(statement->action)], statement->role);
-  Response response;
-  if (statement->action == Action::kGrant && grant.keyspace == access::kEveryKeyspace) {
-    response.warnings.emplace_back(
-        "This grant includes the keyspaces of other protocols. To limit it to CQL, run `coterie "
-        "set strict_grants yes`, and then revoke it and grant it again.");
-  }
-  if (!strict && statement->action == Action::kGrant && statement->all_tables &&
-      (grant.access & access::kAdmin) != 0) {
-    response.warnings.emplace_back(
-        "This grant is the same as ALL ON KEYSPACE, so the role may also alter and drop the "
-        "keyspace. To prevent that, run `coterie set strict_grants yes`, and then revoke it and "
-        "grant it again.");
-  }
-  co_return response;
+  co_return Response();
 }
 
 }  // namespace coterie::cql

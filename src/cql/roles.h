@@ -18,8 +18,6 @@ std::vector<std::string> PermissionNames(unsigned granted);
 /// Both outlive the task.
 runtime::Task<CqlResult<Response>> RunAccess(const Call* call, const ast::Access* statement);
 
-/// Whether the cluster setting strict_grants is on.
-runtime::Task<CqlResult<bool>> UsesStrictGrants(Engine* engine);
 /// Whether a user or a role has a grant that names the table.
 bool HasTableGrants(const Engine& engine, std::string_view keyspace, std::string_view table);
 

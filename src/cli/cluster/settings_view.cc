@@ -18,7 +18,6 @@
 #include "node/settings/redis_cluster.h"
 #include "node/settings/redis_flushall.h"
 #include "node/settings/split_bytes.h"
-#include "node/settings/strict_grants.h"
 #include "node/settings/tunables.h"
 
 namespace coterie::cli {
@@ -130,7 +129,6 @@ Json AvailableSettings() {
   add(node::kJoinTokenSetting, "cluster", "optional, required", "optional",
       "whether a new node needs a token from `coterie node token` to join");
   add(node::kLargeClusterSetting, "cluster", "yes, no", "no", node::kLargeClusterHelp);
-  add(node::kStrictGrantsSetting, "cluster", "yes, no", "no", node::kStrictGrantsHelp);
   for (const node::QuotaSetting& one : node::QuotaSettings()) {
     add(one.name, "keyspace", one.form, "unlimited", one.help);
   }

@@ -17,7 +17,6 @@
 #include "node/settings/redis_flushall.h"
 #include "node/settings/setting_text.h"
 #include "node/settings/split_bytes.h"
-#include "node/settings/strict_grants.h"
 
 namespace coterie::door::admin {
 namespace {
@@ -108,13 +107,6 @@ Result<std::string> CheckedClusterSetting(const placement::ClusterMap& map, cons
     if (value.empty() || value == "no") return std::string();
     return Fail(ErrorCode::kInvalidConfig, "large_cluster: it must be yes or no.");
   }
-  if (name == node::kStrictGrantsSetting) {
-    const Result<bool> enabled = node::ParseBool(value.empty() ? "no" : value);
-    if (!enabled) return Fail(ErrorCode::kInvalidConfig, "strict_grants: it must be yes or no.");
-    if (!*enabled) return std::string();
-    if (HasFeature(map.active_version, Feature::kStrictGrants)) return std::string("yes");
-    return Fail(ErrorCode::kUnimplemented, "strict_grants needs cluster version 12.");
-  }
   if (value.empty() && node::FindTunable(name) != nullptr) return std::string();
   return node::CheckedSetting(name, value);
 }
@@ -167,8 +159,6 @@ AsyncResponse GetSettings(Call* call) {
   json::Array settings = json::ArrayOf(node.settings().all(), SettingJson);
   settings.Add(JoinTokenJson(*policy));
   settings.Add(YesNoSettingJson(node::kLargeClusterSetting, node::kLargeClusterHelp, map->large));
-  settings.Add(YesNoSettingJson(node::kStrictGrantsSetting, node::kStrictGrantsHelp,
-                                node::HasStrictGrants(*policy)));
   json::Array keyspaces, revocations;
   for (const auto& [name, keyspace] : map->keyspaces) {
     json::Array list = OtherSettingsJson(*policy, name);

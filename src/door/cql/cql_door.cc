@@ -13,7 +13,6 @@
 #include "node/kind/lanes.h"
 #include "node/node.h"
 #include "node/settings/live_settings.h"
-#include "node/settings/strict_grants.h"
 #include "runtime/lane.h"
 
 namespace coterie::door::cql {
@@ -28,11 +27,6 @@ constexpr Duration kWatchInterval = 250ms;
 /// The front end on each active reactor. An element is used only on its own reactor.
 using Siblings = std::vector<CqlDoor*>;
 
-/// Requires: the first reactor.
-runtime::Task<Result<bool>> ReadStrictGrants(const Host* host) {
-  co_return node::HasStrictGrants(*host->node.operators().policy());
-}
-
 /// The parts of an engine's host that differ between reactors.
 Engine::Host OnReactor(const Engine::Host& first, const Host& host,
                        const std::shared_ptr<Siblings>& siblings, std::size_t index) {
@@ -44,10 +38,6 @@ Engine::Host OnReactor(const Engine::Host& first, const Host& host,
                             const keyspace::Promise& promise, Instant deadline) {
     return runtime::Ask<void>(reactors[index].lane, reactors.front().lane, deadline,
                               [=] { return alter(promise, deadline); });
-  };
-  made.strict_grants = [&host, &reactors, index](Instant deadline) {
-    return runtime::Ask<bool>(reactors[index].lane, reactors.front().lane, deadline,
-                              [&host] { return ReadStrictGrants(&host); });
   };
   made.share_prepared = [&reactors, index, siblings](const std::string& keyspace,
                                                      const std::string& text) {
@@ -139,8 +129,7 @@ std::unique_ptr<Door> NewDoor(const Host& host) {
                                [&host](keyspace::Promise promise, Instant deadline) {
                                  return node::AlterKeyspace(&host.control, &host.node.operators(),
                                                             std::move(promise), deadline);
-                               },
-                           .strict_grants = [&host](Instant) { return ReadStrictGrants(&host); }};
+                               }};
   if (host.lanes == nullptr) return std::make_unique<CqlDoor>(first);
   const auto siblings = std::make_shared<Siblings>(node::CountActive(host.lanes->reactors()));
   auto door = std::make_unique<CqlDoor>(OnReactor(first, host, siblings, 0));

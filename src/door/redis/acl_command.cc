@@ -6,10 +6,10 @@
 
 #include "access/change.h"
 #include "base/coding.h"
+#include "base/feature.h"
 #include "door/redis/connection_user.h"
 #include "door/redis/door_state.h"
 #include "model/redis/reply/text.h"
-#include "node/settings/strict_grants.h"
 #include "security/scram.h"
 
 namespace coterie::door::redis {
@@ -75,7 +75,7 @@ void TellUser(const User& user, Reply& reply) {
   reply.Array(0);
 }
 
-/// Whether the user could run it, on `main`, without running it.
+/// Whether the user could run it, in database 0, without running it.
 void DryRun(node::AccessControl& access, const placement::ClusterMap& map, Words words,
             Reply& reply) {
   const User* const user = access.users().Find(words[2]);
@@ -85,9 +85,10 @@ void DryRun(node::AccessControl& access, const placement::ClusterMap& map, Words
     return reply.Error(fmt::format("ERR Command '{:.128}' not found", words[3]));
   const Words run = words.subspan(3);
   if (!command->AcceptsWords(run.size())) return WrongArguments(command->name, reply);
-  const access::Rights rights(access.users(), *user);
-  const Denial denial = Judge(rights, AclRules(user->redis_rules), "main", *command, run,
-                              ChannelAccessOf(rights, map, ""));
+  const access::Rights rights(access.users(), *user, access.redis_keyspaces());
+  const Denial denial =
+      Judge(rights, AclRules(user->redis_rules), KeyspaceOfDatabase(map, 0), *command, run,
+            ChannelAccessOf(rights, map, ""), TargetKeyspaceOf(map, *command, run));
   if (denial.reason == Denial::Reason::kNone) return reply.Ok();
   reply.Bulk(denial.DryRunText());
 }
@@ -147,8 +148,9 @@ void Tell(DoorState& door, std::string_view user, Words words, Reply& reply) {
 }
 
 std::string_view KeyPatternScope(const DoorState& door) {
-  const bool strict = door.options.policy && node::HasStrictGrants(*door.options.policy());
-  return strict ? access::kEveryRedisDatabase : access::kEveryKeyspace;
+  return HasFeature(door.directory.map()->active_version, Feature::kRedisDatabaseGrants)
+             ? access::kEveryRedisDatabase
+             : access::kDefaultRedisDatabases;
 }
 
 Refusal SetUser(Users& users, const OwnedWords& words, std::string_view scope, std::string* wrong) {

@@ -84,7 +84,9 @@ bool IsListed(std::string_view list, std::string_view word) {
 }
 
 bool IsKeyPatternGrant(const access::Grant& grant) {
-  return grant.keyspace == access::kEveryKeyspace || grant.keyspace == access::kEveryRedisDatabase;
+  return grant.keyspace == access::kEveryKeyspace ||
+         grant.keyspace == access::kEveryRedisDatabase ||
+         grant.keyspace == access::kDefaultRedisDatabases;
 }
 
 bool HasAllKeys(const access::User& user) {

@@ -61,7 +61,7 @@ bool HasSpaces(std::string_view text);
 /// Applies one word of ACL SETUSER. "", or what Redis says is wrong with it.
 /// A key pattern becomes a grant on `scope`.
 std::string ApplyRule(access::User& user, std::string_view rule,
-                      std::string_view scope = access::kEveryKeyspace);
+                      std::string_view scope = access::kEveryRedisDatabase);
 /// Why the cluster would not enforce `rules`, which turned `before` into `after` for the user
 /// `name`; "" if it would.
 std::string WhyUnenforced(const access::Users& users, std::string_view name,

@@ -7,6 +7,7 @@
 
 #include "keyspace/redis_database.h"
 #include "model/redis/reply/text.h"
+#include "node/access/redis_keyspaces.h"
 
 namespace coterie::door::redis {
 namespace {
@@ -34,14 +35,16 @@ std::optional<std::string_view> NotifiedKey(std::string_view family, std::string
 ChannelAccess ChannelAccessOf(const access::Rights& rights, const placement::ClusterMap& map,
                               std::string_view keyspace) {
   const placement::Keyspace* const selected = map.Find(keyspace);
-  const bool serves_redis = selected != nullptr && KindOf(selected->promise) != kNobody;
+  const bool serves_redis = selected != nullptr && node::HoldsOnlyRedisData(selected->promise);
   const std::string_view whole = serves_redis ? keyspace : access::kEveryKeyspace;
   if (rights.AllowsAll(access::kRead, whole) && rights.AllowsAll(access::kWrite, whole)) {
     return {.subscribe = true, .publish = true};
   }
   ChannelAccess granted;
   for (const auto& [name, one] : map.keyspaces) {
-    if (one.promise.redis_database == keyspace::kNoRedisDatabase) continue;
+    if (one.promise.redis_database == keyspace::kNoRedisDatabase ||
+        !node::HoldsOnlyRedisData(one.promise))
+      continue;
     granted.subscribe = granted.subscribe || rights.AllowsSome(access::kRead, name);
     granted.publish = granted.publish || rights.AllowsSome(access::kWrite, name);
   }

@@ -15,8 +15,9 @@ struct ChannelAccess {
   bool publish = false;
 };
 
-/// Reading any key of a keyspace with a database number allows subscribing, and writing one allows
-/// publishing. A user who may run scripts in `keyspace`, the connection's, may do both.
+/// Reading any key of a Redis database allows subscribing, and writing one allows publishing. So
+/// does reading and writing all of `keyspace`, the connection's. Keyspaces with the data of other
+/// protocols do not count, so that their users get no channels.
 ChannelAccess ChannelAccessOf(const access::Rights& rights, const placement::ClusterMap& map,
                               std::string_view keyspace);
 

@@ -89,6 +89,17 @@ const AclRules& ConnectionUser::Rules() {
   return *rules_;
 }
 
+Denial ConnectionUser::JudgeIn(std::string_view keyspace, const access::Rights& rights,
+                               const Command& command, Words words) {
+  if (command.id == CommandId::kMove || command.id == CommandId::kCopy) {
+    return Judge(rights, Rules(), keyspace, command, words, {},
+                 TargetKeyspaceOf(*door_.directory.map(), command, words));
+  }
+  const bool uses_channels = command.group == "pubsub" || command.group == "scripting";
+  return Judge(rights, Rules(), keyspace, command, words,
+               uses_channels ? Channels(rights) : ChannelAccess());
+}
+
 bool ConnectionUser::Judges(const Command& command, Words words, Reply& reply) {
   const CommandId id = command.id;
   if (id == CommandId::kAuth || id == CommandId::kQuit || id == CommandId::kReset) return true;
@@ -116,8 +127,7 @@ bool ConnectionUser::Judges(const Command& command, Words words, Reply& reply) {
   connection_.RefreshKeyspace();
   const placement::Keyspace* const keyspace = connection_.context().keyspace;
   const std::string_view name = keyspace == nullptr ? std::string_view() : keyspace->promise.name;
-  const ChannelAccess channels = command.group == "pubsub" ? Channels(*rights) : ChannelAccess();
-  Denial denial = Judge(*rights, Rules(), name, command, words, channels);
+  Denial denial = JudgeIn(name, *rights, command, words);
   if (denial.reason == Denial::Reason::kNone) return WithinLimits(*identity, command, reply);
   reply.Error(denial.ErrorText());
   const std::string error = denial.ErrorText();
@@ -244,7 +254,7 @@ std::string ConnectionUser::Recheck(const Command& command, Words words) {
   if (!IsAsked()) return "";
   const access::Rights* const rights = CurrentRights();
   if (rights == nullptr) return std::string(kNotLoggedIn);
-  return Judge(*rights, Rules(), KeyspaceName(), command, words).ErrorText();
+  return JudgeIn(KeyspaceName(), *rights, command, words).ErrorText();
 }
 
 bool ConnectionUser::MayUseAll(std::string_view keyspace) {
@@ -255,7 +265,8 @@ bool ConnectionUser::MayUseAll(std::string_view keyspace) {
   const access::User* const user = door_.options.access->users().Find(name());
   if (user != nullptr && user->requests_per_second != 0) return false;
   return rights->root() || (!Rules().restricts() && rights->AllowsAll(access::kRead, keyspace) &&
-                            rights->AllowsAll(access::kWrite, keyspace));
+                            rights->AllowsAll(access::kWrite, keyspace) &&
+                            MayPublish(Rules(), Channels(*rights), ""));
 }
 
 Task<std::string> ConnectionUser::Run(Context context, OwnedWords words) {

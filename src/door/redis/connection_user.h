@@ -64,6 +64,8 @@ class ConnectionUser final : public Executor {
   /// Whether its commands are checked: authentication is enabled, or it has logged in anyway.
   bool IsAsked() const;
   bool Judges(const Command& command, Words words, Reply& reply);
+  Denial JudgeIn(std::string_view keyspace, const access::Rights& rights, const Command& command,
+                 Words words);
   /// Who it is if it has not said so: by its certificate, or `default` if that needs no password.
   std::optional<node::Identity> Unsaid() const;
   const AclRules& Rules();

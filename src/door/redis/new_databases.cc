@@ -89,6 +89,11 @@ Task<std::string> RunOnNewDatabase(DoorState* door, Context context, OwnedWords 
     RunDoorCommand(*door, *client, views, reply);
     co_return out;
   }
+  // The number may have gone to another keyspace than the one that was authorized.
+  if (const std::string why = client->user().Recheck(*context.command, views); !why.empty()) {
+    reply.Error(why);
+    co_return out;
+  }
   const std::string source = context.keyspace->promise.name;
   context.map = door->directory.map();
   context.keyspace = context.map->Find(source);

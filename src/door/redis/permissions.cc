@@ -4,9 +4,11 @@
 
 #include <algorithm>
 
+#include "keyspace/data_model.h"
 #include "model/redis/reply/text.h"
 #include "model/redis/words/command_keys.h"
 #include "model/redis/words/key_specs.h"
+#include "service/redis/other_database.h"
 
 namespace coterie::door::redis {
 namespace {
@@ -188,8 +190,24 @@ std::string Denial::DryRunText() const {
   return "";
 }
 
+std::string KeyspaceOfDatabase(const placement::ClusterMap& map, std::int64_t database) {
+  constexpr std::int64_t kCreatedBySelect = 16;
+  if (database >= 0 && database <= std::int64_t{keyspace::kRedisDatabaseMax}) {
+    const auto number = static_cast<std::uint32_t>(database);
+    if (const placement::Keyspace* const found = map.FindDatabase(number))
+      return found->promise.name;
+    if (database < kCreatedBySelect) return keyspace::DefaultKeyspaceOf(number);
+  }
+  return std::string(access::kEveryKeyspace);
+}
+
+std::string TargetKeyspaceOf(const placement::ClusterMap& map, const Command& command,
+                             Words words) {
+  return KeyspaceOfDatabase(map, ordered::TargetDatabase(command, words).value_or(-1));
+}
+
 Denial Judge(const Rights& rights, const AclRules& rules, std::string_view keyspace,
-             const Command& command, Words words, ChannelAccess channels) {
+             const Command& command, Words words, ChannelAccess channels, std::string_view target) {
   const CommandId id = command.id;
   const bool logs_in = id == CommandId::kAuth || id == CommandId::kHello ||
                        id == CommandId::kQuit || id == CommandId::kReset;
@@ -202,11 +220,14 @@ Denial Judge(const Rights& rights, const AclRules& rules, std::string_view keysp
       channel.reason != Denial::Reason::kNone)
     return channel;
   if (command.group == "pubsub") return {};
-  if (WritesElsewhere(command, words) && !rights.AllowsAll(access::kWrite, access::kEveryKeyspace))
-    return denied;
+  if (WritesElsewhere(command, words)) {
+    const std::string_view written = words[id == CommandId::kMove ? 1 : 2];
+    if (!rights.AllowsKey(kWrite, target, written))
+      return {Denial::Reason::kKey, std::string(written)};
+  }
   // A script names its keys, and may touch any other; and it runs whatever commands it likes.
   const bool scripts = command.group == "scripting";
-  if (scripts && rules.restricts()) return denied;
+  if (scripts && (rules.restricts() || !MayPublish(rules, channels, ""))) return denied;
   if (scripts || ReadsOthers(command, words))
     return MayAll(rights, keyspace, kBoth) ? Denial{} : denied;
   const auto keys = KeyPositions(command, words);

@@ -143,14 +143,14 @@ TEST(Permissions, KeysAreJudgedAsRedisJudgesThem) {
       ASSERT_EQ(ApplyRule(user, rule), "");
     }
     ASSERT_EQ(redis.Ask(set), "+OK");
-    const access::Rights rights(access::Users(), user);
+    const access::Rights rights(access::Users(), user, {.all = {"redis"}, .defaults = {}});
     const AclRules rules(user.redis_rules);
     constexpr std::string_view kPrefixes = "rwbn";
     for (std::size_t i = 0; i < std::size(kLines) * kPrefixes.size() * kPrefixes.size(); ++i) {
       const OwnedWords words = WordsOf(kLines[i / 16], kPrefixes[i / 4 % 4], kPrefixes[i % 4]);
       const std::vector<std::string_view> views(words.begin(), words.end());
       const std::string told =
-          Judge(rights, rules, "main", *FindCommand(words[0]), views).DryRunText();
+          Judge(rights, rules, "redis", *FindCommand(words[0]), views).DryRunText();
       OwnedWords dry = {"ACL", "DRYRUN", "u"};
       dry.insert(dry.end(), words.begin(), words.end());
       EXPECT_EQ(told == "OK" ? "+OK" : '"' + told + '"', redis.Ask(dry))

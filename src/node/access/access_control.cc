@@ -10,6 +10,7 @@
 #include "access/widening.h"
 #include "node/access/in_flight.h"
 #include "node/access/oidc_logins.h"
+#include "node/access/redis_keyspaces.h"
 #include "node/access/row_security.h"
 #include "resilience/backoff.h"
 #include "security/scram.h"
@@ -61,7 +62,11 @@ void AccessControl::WatchProvider() { scope_.Spawn(oidc_->Watch(&store_)); }
 
 void AccessControl::Refresh() {
   access::UsersPtr now = store_.users();
-  const bool changed = now != users_;
+  const placement::ClusterMapPtr map = store_.map();
+  access::RedisKeyspaces redis =
+      map == nullptr ? RedisKeyspacesOf(placement::ClusterMap()) : RedisKeyspacesOf(*map);
+  const bool changed = now != users_ || redis != redis_keyspaces_;
+  redis_keyspaces_ = std::move(redis);
   if (changed) {
     rights_.clear();
     key_owners_.reset();
@@ -269,7 +274,7 @@ const Rights* AccessControl::RightsOf(const Identity& identity) {
   auto found = rights_.find(identity.user);
   const bool is_new = found == rights_.end();
   if (found == rights_.end()) {
-    found = rights_.emplace(identity.user, Rights(*users_, *user)).first;
+    found = rights_.emplace(identity.user, Rights(*users_, *user, redis_keyspaces_)).first;
   }
   if (is_new) CloseMarkedDatabases(*users_, *user, &found->second);
   return &found->second;

@@ -60,6 +60,7 @@ class AccessControl {
   /// only call that may be made on another reactor.
   bool on() const { return on_.load(std::memory_order_relaxed); }
   const access::Users& users() const { return *users_; }
+  const access::RedisKeyspaces& redis_keyspaces() const { return redis_keyspaces_; }
   /// Has `changed` called whenever what is known of users has changed, before who has changed them
   /// is told so. One at a time; it outlives this, or is replaced.
   void OnChange(std::function<void()> changed) { on_change_ = std::move(changed); }
@@ -147,6 +148,7 @@ class AccessControl {
   runtime::World& world_;
   UserStore& store_;
   access::UsersPtr users_;  // never null
+  access::RedisKeyspaces redis_keyspaces_;
   std::atomic<bool> on_ = false;
   std::function<void()> on_change_;
   std::optional<Instant> current_at_;  // what is known is all that there was then

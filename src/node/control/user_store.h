@@ -3,6 +3,7 @@
 #include "access/users.h"
 #include "base/status.h"
 #include "base/time.h"
+#include "placement/cluster_map.h"
 #include "runtime/sync.h"
 #include "runtime/task.h"
 
@@ -14,6 +15,8 @@ class UserStore {
   virtual ~UserStore() = default;
   /// The newest that are durable here; never null.
   virtual access::UsersPtr users() const = 0;
+  /// The cluster map of the same moment; null: there are no keyspaces.
+  virtual placement::ClusterMapPtr map() const { return nullptr; }
   /// Whether all nodes store access::SqlRole and Users::databases.
   virtual bool stores_sql_roles() const = 0;
   /// Whether the cluster's active version has Feature::kWidenedRights.
