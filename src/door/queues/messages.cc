@@ -217,4 +217,12 @@ Task<Result<Queues::State>> Messages::StateOf(std::string queue, Instant deadlin
   co_return std::move(*own);
 }
 
+void Messages::WarnOfPolicyRefusal(std::string_view target_arn, std::string_view sender_arn) {
+  constexpr Duration kWarningInterval = 10s;
+  if (world_.Now() < next_policy_warning_) return;
+  next_policy_warning_ = world_.Now() + kWarningInterval;
+  world_.log().Warn("sqs", "the Policy of {} does not allow messages from {}", target_arn,
+                    sender_arn);
+}
+
 }  // namespace coterie::door::queues

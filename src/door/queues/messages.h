@@ -82,6 +82,9 @@ class Messages {
   /// How much waits, is given, and is dead.
   runtime::Task<Result<node::Queues::State>> StateOf(std::string queue, Instant deadline);
 
+  /// Logs that a Policy kept a message out, at most once in 10 s: its sender is not told.
+  void WarnOfPolicyRefusal(std::string_view target_arn, std::string_view sender_arn);
+
  private:
   /// Renews the locks; false if one of the receipts is void.
   runtime::Task<Result<bool>> Renew(std::string queue, const std::vector<Message>* messages,
@@ -91,6 +94,7 @@ class Messages {
   node::Streams& streams_;
   node::Queues& queues_;
   ReceiveAttempts attempts_;
+  Instant next_policy_warning_{};
   std::uint32_t next_ = 0;  // which partition has its turn
 };
 

@@ -15,8 +15,6 @@ namespace {
 
 constexpr std::ptrdiff_t kSnsParametersMax = 4096;
 constexpr std::size_t kTopicNameBytesMax = 256;
-constexpr std::string_view kTopicPolicyWarning =
-    "A topic's Policy is not enforced. Grants control who may publish and subscribe.";
 
 struct SnsAction {
   std::string_view name;
@@ -103,15 +101,9 @@ runtime::Task<net::HttpResponse> ServeSns(Call* call) {
   if (!result) co_return RefuseSns(result.error());
   const std::string action = sns.Get("Action");
   const std::string id = UuidOf(fmt::to_string(call->world.random().Next()));
-  net::HttpResponse response = SnsDocument(
+  co_return SnsDocument(
       200, action + "Response",
       Wrap(action + "Result", *result) + Wrap("ResponseMetadata", Element("RequestId", id)));
-  if (sns.has_policy) {
-    response.headers.emplace_back("x-amz-coterie-warning", std::string(kTopicPolicyWarning));
-    if (!call->only_looks)
-      call->world.log().Warn("sns", "topic {}: {}", sns.topic, kTopicPolicyWarning);
-  }
-  co_return response;
 }
 
 net::HttpResponse RefuseSns(const SqsRefusal& why) {

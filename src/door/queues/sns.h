@@ -24,8 +24,7 @@ std::unexpected<SqsRefusal> SnsNotFound(std::string_view what);
 struct SnsCall {
   Call& call;
   SnsTexts form;
-  std::string topic{};      ///< that the request is about; "": none
-  bool has_policy = false;  ///< it changes or shows a topic that has or had its own Policy
+  std::string topic{};  ///< that the request is about; "": none
 
   std::string Get(std::string_view name) const { return TextNamed(form, name); }
   /// What the names of each item's parameters begin with: "Tags.member.1." for "Tags.member".
@@ -53,6 +52,9 @@ SnsReply ListSubscriptionsByTopic(SnsCall* call);
 SnsReply GetSubscriptionAttributes(SnsCall* call);
 SnsReply SetSubscriptionAttributes(SnsCall* call);
 // sns_publish.cc
+/// Publishes the request's message to a topic that was just read. `prefix` begins the names of
+/// its parameters.
+SnsReply PublishOne(SnsCall* call, const SnsTopic* topic, std::string prefix);
 SnsReply Publish(SnsCall* call);
 SnsReply PublishBatch(SnsCall* call);
 

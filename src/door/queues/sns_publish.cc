@@ -8,6 +8,7 @@
 #include "clock/wall_interval.h"
 #include "door/queues/sns.h"
 #include "door/queues/sns_filter.h"
+#include "door/queues/sqs_metadata.h"
 #include "json/writer.h"
 #include "runtime/at_once.h"
 #include "security/aws_signature.h"
@@ -27,6 +28,7 @@ constexpr std::size_t kCopiesPerQueue = 3;
 struct Publication {
   SqsEntry raw;
   std::string id;
+  std::string topic_arn;
   std::string envelope;  ///< the body without raw delivery
   std::string filter_subject;
   std::string deduplication_id;  ///< for standard queues; includes the topic's name
@@ -107,12 +109,13 @@ SnsResult<Publication> ReadPublication(const SnsCall& call, const SnsTopic& topi
   if (fifo) message.deduplication_id = fmt::format("{}\n{}\n{}", call.topic, raw.group, raw.once);
   Random& random = call.call.world.random();
   message.id = UuidOf(fmt::format("{} {}", random.Next(), random.Next()));
+  message.topic_arn = TextNamed(topic.attributes, "TopicArn");
   message.envelope = EnvelopeOf(call, topic, message, subject);
   message.filter_subject = FilterSubjectOf(raw.attributes);
   return message;
 }
 
-/// As in SNS, a queue that was deleted is skipped.
+/// As in SNS, a queue is skipped if it was deleted, or if its Policy does not allow the topic.
 Task<void> SendToSubscriber(Call* call, const Publication* message, const SnsTexts* subscription,
                             std::optional<SqsRefusal>* failure) {
   if (const std::string policy = TextNamed(*subscription, "FilterPolicy"); !policy.empty()) {
@@ -128,8 +131,11 @@ Task<void> SendToSubscriber(Call* call, const Publication* message, const SnsTex
     const Status current = co_await queues.CatchUp(call->Deadline());
     if (!current) *failure = RefusalOf(current.error());
   }
+  ServiceSender sender{.service = "sns.amazonaws.com", .arn = message->topic_arn};
+  const Result<bool> accepted = co_await QueueAcceptsSender(call, send.in.queue, std::move(sender));
+  if (!accepted) *failure = RefusalOf(accepted.error());
   const node::StreamInfo* const queue = queues.Find(send.in.queue);
-  if (queue == nullptr) co_return;
+  if (queue == nullptr || !accepted.value_or(false)) co_return;
   send.queue = *queue;
   if (TextNamed(*subscription, "RawMessageDelivery") != "true") {
     send.in.one.body = message->envelope;
@@ -142,6 +148,8 @@ Task<void> SendToSubscriber(Call* call, const Publication* message, const SnsTex
   *failure = sent.error();
   (*failure)->message = fmt::format("Queue {}: {}", send.in.queue, sent.error().message);
 }
+
+}  // namespace
 
 SnsReply PublishOne(SnsCall* call, const SnsTopic* topic, std::string prefix) {
   COT_CO_ASSIGN(const Publication message, ReadPublication(*call, *topic, prefix));
@@ -162,8 +170,6 @@ SnsReply PublishOne(SnsCall* call, const SnsTopic* topic, std::string prefix) {
   if (failure) co_return std::unexpected(std::move(*failure));
   co_return Element("MessageId", message.id);
 }
-
-}  // namespace
 
 SnsReply Publish(SnsCall* call) {
   COT_CO_ASSIGN(const SnsTopic topic, co_await FindTopic(call));

@@ -9,6 +9,7 @@
 #include "base/feature.h"
 #include "base/text.h"
 #include "base/user_text.h"
+#include "door/queues/resource_policy.h"
 #include "door/queues/sns.h"
 #include "door/queues/sns_filter.h"
 #include "json/writer.h"
@@ -71,7 +72,7 @@ constexpr SnsAttributeInfo kTopicAttributes[] = {
     {"ContentBasedDeduplication", IsSnsFlag},
     {"DisplayName", [](std::string_view value) { return value.size() <= 256; }},
     {"FifoTopic", IsSnsFlag},
-    {"Policy", IsAllowOnlyPolicy},
+    {"Policy", [](std::string_view value) { return WhyPolicyIsRefused(value).empty(); }},
     {"ApplicationSuccessFeedbackSampleRate", IsFeedbackRate},
     {"FirehoseSuccessFeedbackSampleRate", IsFeedbackRate},
     {"HTTPSuccessFeedbackSampleRate", IsFeedbackRate},
@@ -98,8 +99,11 @@ SnsResult<void> ApplyAttributes(const SnsCall& call, std::span<const SnsAttribut
     if (info->is_valid == IsSnsFlag) value = user_text::Lowercase(value);
     stored.erase(name);
     if (value.empty() || (name == "FilterPolicy" && value == "{}")) continue;
-    if (!info->is_valid(value))
-      return InvalidSnsParameter(fmt::format("The value of {} is invalid or not supported.", name));
+    if (!info->is_valid(value)) {
+      return InvalidSnsParameter(
+          fmt::format("The value of {} is invalid or not supported{}.", name,
+                      name == "Policy" ? ": " + WhyPolicyIsRefused(value) : ""));
+    }
     stored[name] = value;
   }
   return {};
@@ -108,7 +112,9 @@ SnsResult<void> ApplyAttributes(const SnsCall& call, std::span<const SnsAttribut
 SnsResult<void> ApplyToTopic(SnsCall& call, SnsTopic& topic) {
   const bool had_policy = topic.attributes.contains("Policy");
   COT_TRY(ApplyAttributes(call, kTopicAttributes, topic.attributes));
-  call.has_policy = had_policy || topic.attributes.contains("Policy");
+  // Removing a policy must not admit the buckets that it kept out.
+  if (had_policy)
+    topic.attributes.emplace("Policy", DefaultTopicPolicy(TextNamed(topic.attributes, "TopicArn")));
   if ((TextNamed(topic.attributes, "FifoTopic") == "true") != IsFifo(call.topic))
     return InvalidSnsParameter("FifoTopic is true if and only if the name ends with .fifo.");
   for (const std::string& item : call.Items("Tags.member"))
@@ -255,7 +261,6 @@ SnsReply ListTopics(SnsCall* call) {
 
 SnsReply GetTopicAttributes(SnsCall* call) {
   COT_CO_ASSIGN(SnsTopic topic, co_await FindTopic(call));
-  call->has_policy = topic.attributes.contains("Policy");
   topic.attributes.insert({{"Owner", std::string(kSqsAccount)},
                            {"DisplayName", ""},
                            {"Policy", DefaultTopicPolicy(TextNamed(topic.attributes, "TopicArn"))},

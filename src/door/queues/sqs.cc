@@ -8,7 +8,6 @@
 #include <span>
 
 #include "door/queues/http_reply.h"
-#include "door/queues/sqs_metadata.h"
 #include "json/writer.h"
 #include "runtime/span.h"
 #include "security/aws_signature.h"
@@ -104,26 +103,7 @@ void StartSqsSpan(runtime::World& world, runtime::Waits& waits, const SqsRequest
   if (!span) span.StartChild(world.executor(), &waits, "sqs");
 }
 
-constexpr std::string_view kUnencryptedWarning =
-    "The queue asks for encryption, but not every node has encryption at rest; see `coterie "
-    "encryption status`.";
-
-constexpr std::string_view kQueuePolicyWarning =
-    "A queue's Policy is not enforced. Grants control access, and an SNS topic delivers until "
-    "Unsubscribe.";
-
-/// Describes the attributes that have no effect; "": none. Removing a policy has none either.
-std::string QueueAttributeWarning(const SqsCall& call) {
-  SqsTexts attributes = call.in.attributes;
-  AddMetadata(call.queue.settings, attributes);
-  std::string warning(LacksRequestedEncryption(call) ? kUnencryptedWarning : "");
-  if (!attributes["Policy"].empty())
-    warning.append(warning.empty() ? "" : " ").append(kQueuePolicyWarning);
-  return warning;
-}
-
-/// Sets `warning` if the response needs one.
-Task<SqsAnswer> Serve(Call* call, std::string* warning) {
+Task<SqsAnswer> Serve(Call* call) {
   std::string_view name = HeaderOf(call->request, "x-amz-target");
   if (!name.starts_with(kTarget) || call->request.method != "POST")
     co_return std::unexpected(SqsRefusal{"InvalidAction", "Only Amazon SQS is spoken here."});
@@ -158,11 +138,7 @@ Task<SqsAnswer> Serve(Call* call, std::string* warning) {
     StartSqsSpan(call->world, *waits, served.in, span);
     span.SetOperation(action->name);
   }
-  const bool configures = action->serve == CreateQueue || action->serve == SetQueueAttributes;
-  if (configures || action->serve == GetQueueAttributes) *warning = QueueAttributeWarning(served);
   SqsAnswer answer = co_await action->serve(&served);
-  if (answer && configures && !warning->empty())
-    call->world.log().Warn("sqs", "queue {}: {}", served.in.queue, *warning);
   if (!answer) span.Fail(answer.error().type);
   co_return answer;
 }
@@ -219,11 +195,8 @@ std::string SqsCall::UrlOf(std::string_view name) const {
 }
 
 Task<net::HttpResponse> ServeSqs(Call* call) {
-  std::string warning;
-  const SqsAnswer answer = co_await Serve(call, &warning);
-  net::HttpResponse response = Say(*call, answer);
-  if (answer && !warning.empty()) response.headers.emplace_back("x-amz-coterie-warning", warning);
-  co_return response;
+  const SqsAnswer answer = co_await Serve(call);
+  co_return Say(*call, answer);
 }
 
 net::HttpResponse RefuseSqsClient(const Call& call, const Error& error) {

@@ -21,6 +21,11 @@ namespace {
 constexpr std::string_view kAttributePrefix = "sqs.attribute.";
 /// The value is stored behind a '=', because a tag may be empty and a setting may not.
 constexpr std::string_view kTagPrefix = "sqs.tag.";
+constexpr char kPolicySetting[] = "sqs.attribute.Policy";
+/// Stays when the Policy is removed, which must not admit the senders that it kept out.
+constexpr char kHadPolicySetting[] = "sqs.had.policy";
+/// Like SqsManagedSseEnabled, it leaves the choice of the key to the service.
+constexpr std::string_view kManagedKeyAlias = "alias/aws/sqs";
 constexpr std::size_t kTagsMax = 50;
 constexpr std::size_t kTagKeyCharactersMax = 128;
 constexpr std::size_t kTagValueCharactersMax = 256;
@@ -44,10 +49,10 @@ constexpr std::array kStoredAttributes = {
                     [](std::string_view value) { return value == "perQueue"; },
                     "perQueue or perMessageGroupId"},
     StoredAttribute{"KmsDataKeyReusePeriodSeconds", "", IsKeyReusePeriod, "60 to 86400"},
-    StoredAttribute{"KmsMasterKeyId", "", [](std::string_view) { return true; }, "a key ID"},
-    StoredAttribute{"Policy", "", IsAllowOnlyPolicy,
-                    "a JSON policy with only Allow statements, since policies are not enforced; "
-                    "restrict access with grants"},
+    StoredAttribute{"KmsMasterKeyId", "",
+                    [](std::string_view value) { return value == kManagedKeyAlias; },
+                    "alias/aws/sqs, since messages are encrypted only with the nodes' keys"},
+    StoredAttribute{"Policy", "", [](std::string_view) { return true; }, ""},  // see WhyUnenforced
     StoredAttribute{
         "RedriveAllowPolicy", "",
         [](std::string_view value) { return ReadRedriveAllowPolicy(value).has_value(); },
@@ -58,6 +63,22 @@ constexpr std::array kStoredAttributes = {
 
 bool CanStoreMetadata(const SqsCall& call) {
   return HasFeature(call.call.options.control->map()->active_version, Feature::kSqsMetadata);
+}
+
+/// Why the cluster would not do what a valid attribute says; "": it would.
+std::string WhyUnenforced(const SqsCall& call, std::string_view name, std::string_view value) {
+  if (name == "Policy") return WhyPolicyIsRefused(value);
+  const bool encrypts = name == "KmsMasterKeyId" || name == "SqsManagedSseEnabled";
+  if (!encrypts || placement::AllNodesEncrypt(*call.call.options.control->map())) return "";
+  return "not every node has encryption at rest; see `coterie encryption status`";
+}
+
+bool AcceptsSender(const node::StreamInfo* queue, const ServiceSender& sender) {
+  if (queue == nullptr) return true;
+  const auto policy = queue->settings.find(kPolicySetting);
+  if (policy == queue->settings.end() || policy->second.empty())
+    return !queue->settings.contains(kHadPolicySetting);
+  return PolicyAllowsSender(policy->second, sender, "sqs:sendmessage", ArnOf(queue->name));
 }
 
 /// Before the cluster can store metadata, there is none to remove, and none can be set.
@@ -135,8 +156,18 @@ std::expected<streams::Settings, SqsRefusal> TakeMetadata(SqsCall& call, bool cr
                                  value.size() > kStoredAttributeBytesMax ? "at most 8192 bytes"
                                                                          : attribute.expected)});
     }
+    const std::string why = value.empty() ? "" : WhyUnenforced(call, attribute.name, value);
+    if (!why.empty()) {
+      return std::unexpected(
+          SqsRefusal{"InvalidAttributeValue",
+                     fmt::format("Invalid value for the parameter {}: {}.", attribute.name, why)});
+    }
     (*settings)[std::string(kAttributePrefix) + given.key()] = value;
   }
+  const auto policy = settings->find(kPolicySetting);
+  if (policy != settings->end() &&
+      (!policy->second.empty() || (!creates && call.queue.settings.contains(kPolicySetting))))
+    (*settings)[kHadPolicySetting] = "true";
   return Storable(call, std::move(*settings));
 }
 
@@ -163,11 +194,14 @@ bool AcceptsDeadLetters(const streams::Settings& settings, std::string_view sour
          (policy->all || std::ranges::find(policy->queues, source) != policy->queues.end());
 }
 
-bool LacksRequestedEncryption(const SqsCall& call) {
-  SqsTexts attributes = call.in.attributes;
-  attributes.merge(WithPrefix(call.queue.settings, kAttributePrefix));
-  return (!attributes["KmsMasterKeyId"].empty() || attributes["SqsManagedSseEnabled"] == "true") &&
-         !placement::AllNodesEncrypt(*call.call.options.control->map());
+Task<Result<bool>> QueueAcceptsSender(const Call* call, std::string queue, ServiceSender sender) {
+  node::Streams& queues = *call->options.streams;
+  if (AcceptsSender(queues.Find(queue), sender)) co_return true;
+  // The message would be lost if another node has just stored a policy that allows it.
+  COT_CO_TRY(co_await queues.CatchUp(call->Deadline()));
+  if (AcceptsSender(queues.Find(queue), sender)) co_return true;
+  call->messages.WarnOfPolicyRefusal(ArnOf(queue), sender.arn);
+  co_return false;
 }
 
 Task<SqsAnswer> ListQueueTags(SqsCall* call) {

@@ -5,6 +5,7 @@
 #include <string>
 #include <string_view>
 
+#include "door/queues/resource_policy.h"
 #include "door/queues/sqs.h"
 #include "model/streams/settings.h"
 
@@ -23,7 +24,9 @@ void AddMetadata(const streams::Settings& settings, SqsTexts& attributes);
 void AddTimestamps(const SqsCall& call, bool creates, streams::Settings& settings);
 /// Whether a queue's RedriveAllowPolicy lets `source` use it for dead letters.
 bool AcceptsDeadLetters(const streams::Settings& settings, std::string_view source);
-/// Whether the queue, with the request's attributes, asks for encryption that some node lacks.
-bool LacksRequestedEncryption(const SqsCall& call);
+/// Whether the queue's Policy lets `sender` send to it. True if it has never had one, or does not
+/// exist. Before a refusal, it waits for the newest settings. Errors: of Streams::CatchUp.
+runtime::Task<Result<bool>> QueueAcceptsSender(const Call* call, std::string queue,
+                                               ServiceSender sender);
 
 }  // namespace coterie::door::queues

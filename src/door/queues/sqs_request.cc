@@ -196,24 +196,6 @@ std::optional<RedriveAllowPolicy> ReadRedriveAllowPolicy(std::string_view json) 
   return valid ? std::optional(std::move(policy)) : std::nullopt;
 }
 
-bool IsAllowOnlyPolicy(std::string_view json) {
-  const auto allows = [](const element& statement) {
-    std::string_view effect;
-    return statement["Effect"].get(effect) == simdjson::SUCCESS && effect == "Allow";
-  };
-  simdjson::dom::parser parser;
-  object members;
-  if (parser.parse(json.data(), json.size()).get(members) != simdjson::SUCCESS) return false;
-  element statements;
-  if (members["Statement"].get(statements) != simdjson::SUCCESS) return true;
-  array list;
-  if (statements.get(list) != simdjson::SUCCESS) return allows(statements);
-  for (const element statement : list) {
-    if (!allows(statement)) return false;
-  }
-  return true;
-}
-
 std::string SumOf(const SqsAttributes& attributes) {
   if (attributes.empty()) return {};
   std::string all;

@@ -69,9 +69,6 @@ struct RedriveAllowPolicy {
 /// nullopt: it is invalid.
 std::optional<RedriveAllowPolicy> ReadRedriveAllowPolicy(std::string_view json);
 
-/// Whether it is an IAM policy document whose statements all have the effect "Allow".
-bool IsAllowOnlyPolicy(std::string_view json);
-
 /// The sum by which clients check attributes; "": there are none.
 std::string SumOf(const SqsAttributes& attributes);
 

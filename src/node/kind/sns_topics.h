@@ -7,17 +7,20 @@
 
 namespace coterie::node {
 
-/// SNS topics, for services that publish to them. It belongs to one reactor, and checks no
-/// permissions.
+/// SNS topics and the policies of queues, for the notifications of buckets. It belongs to one
+/// reactor, and checks no user's grants.
 class SnsTopics {
  public:
   virtual ~SnsTopics() = default;
 
-  /// Error kNoStream: there is no such topic.
-  virtual runtime::Task<Status> CheckExists(std::string topic) = 0;
-  /// Returns once every subscribed queue has the message. After an error, some may have it. Error
-  /// kNoStream: there is no such topic.
-  virtual runtime::Task<Status> Publish(std::string topic, std::string subject,
+  /// Errors: kNoStream (there is no such topic), kPermissionDenied (its Policy does not allow the
+  /// bucket).
+  virtual runtime::Task<Status> CheckTopic(std::string topic, std::string bucket) = 0;
+  /// Error kPermissionDenied: the queue's Policy does not allow the bucket.
+  virtual runtime::Task<Status> CheckQueue(std::string queue, std::string bucket) = 0;
+  /// Returns once every subscribed queue has the message. After an error, some may have it. Errors:
+  /// as CheckTopic.
+  virtual runtime::Task<Status> Publish(std::string topic, std::string bucket, std::string subject,
                                         std::string message) = 0;
 };
 
