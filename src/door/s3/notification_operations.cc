@@ -68,12 +68,19 @@ Task<FileStatus> CheckDestination(const Request* request, const NotificationRule
     co_return Refuse(kAccessDenied,
                      fmt::format("Notifications need the permission to write to '{}'.", name));
   if (!rule->to_sns()) {
-    if (request->service->streams().Find(name) != nullptr) co_return FileStatus();
-    co_return Refuse(kInvalidArgument, fmt::format("There is no queue or Kafka topic '{}'.", name));
-  }
-  if (name.empty() || streams::IsInOrder(name))
+    if (request->service->streams().Find(name) == nullptr) {
+      co_return Refuse(kInvalidArgument,
+                       fmt::format("There is no queue or Kafka topic '{}'.", name));
+    }
+  } else if (name.empty() || streams::IsInOrder(name)) {
     co_return Refuse(kInvalidArgument, "Notifications need an SNS topic that is not FIFO.");
-  const Status exists = co_await request->service->sns_topics().CheckExists(name);
+  }
+  node::SnsTopics& topics = request->service->sns_topics();
+  Task<Status> checking = rule->to_sns() ? topics.CheckTopic(name, request->path.bucket)
+                                         : topics.CheckQueue(name, request->path.bucket);
+  const Status exists = co_await std::move(checking);
+  if (!exists && exists.error().code == ErrorCode::kPermissionDenied)
+    co_return Refuse(kInvalidArgument, exists.error().message);
   if (!exists && exists.error().code == ErrorCode::kNoStream)
     co_return Refuse(kInvalidArgument, fmt::format("There is no SNS topic '{}'.", name));
   COT_CO_TRY(exists);

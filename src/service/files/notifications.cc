@@ -115,20 +115,42 @@ Task<FileStatus> DropForbiddenEvents(Service* service, EventRows* events) {
   co_return co_await Transact(service, RemoveEvents, &dropped);
 }
 
+std::string BucketOfEvent(const PendingEvent& event) {
+  return event.key().substr(0, event.key().find('/'));
+}
+
+/// Whether the Policy of its queue lets the event pass. If not, it is added to `done`, or its
+/// destination to `failed`.
+Task<bool> PassesQueuePolicy(Service* service, const EventRows::value_type* row,
+                             FailedDestinations* failed, std::vector<std::string>* done) {
+  const PendingEvent& event = row->second;
+  if (failed->contains(DestinationName(event))) co_return false;
+  const Status allowed =
+      co_await service->sns_topics().CheckQueue(event.destination(), BucketOfEvent(event));
+  if (allowed) co_return true;
+  if (allowed.error().code == ErrorCode::kPermissionDenied) {
+    done->push_back(row->first);
+  } else {
+    failed->emplace(DestinationName(event), allowed.error());
+  }
+  co_return false;
+}
+
 Task<void> PublishEvent(Service* service, const EventRows::value_type* row,
                         FailedDestinations* failed, std::vector<std::string>* done) {
   const PendingEvent& event = row->second;
   if (!event.to_sns() || failed->contains(DestinationName(event))) co_return;
   const Status published = co_await service->sns_topics().Publish(
-      event.destination(), "Amazon S3 Notification", event.body());
-  if (published || published.error().code == ErrorCode::kNoStream) {
+      event.destination(), BucketOfEvent(event), "Amazon S3 Notification", event.body());
+  if (published || published.error().code == ErrorCode::kNoStream ||
+      published.error().code == ErrorCode::kPermissionDenied) {
     done->push_back(row->first);
   } else {
     failed->emplace(DestinationName(event), published.error());
   }
 }
 
-/// The events of a destination that was deleted are dropped.
+/// Events are dropped if their destination was deleted, or its Policy does not allow their bucket.
 Task<FileStatus> DeliverEvents(Service* service, const EventRows* events,
                                FailedDestinations* failed) {
   runtime::World& world = service->world();
@@ -142,6 +164,8 @@ Task<FileStatus> DeliverEvents(Service* service, const EventRows* events,
   std::map<node::StreamPartition, std::vector<const EventRows::value_type*>> batches;
   for (const auto& row : *events) {
     if (row.second.to_sns()) continue;
+    const bool passes = co_await PassesQueuePolicy(service, &row, failed, &done);
+    if (!passes) continue;
     const node::StreamInfo* const stream = all.Find(row.second.destination());
     if (stream == nullptr) {
       done.push_back(row.first);
