@@ -7,6 +7,7 @@
 #include <string>
 #include <vector>
 
+#include "cli/cluster/access_findings.h"
 #include "cli/common/cluster_command.h"
 #include "cli/common/command_line.h"
 #include "cli/common/exit_code.h"
@@ -203,6 +204,34 @@ void CheckKeyspaces(const std::vector<NodeView>& nodes, Findings& findings) {
   }
 }
 
+void CheckAccess(std::vector<NodeView> nodes, Findings& findings) {
+  std::erase_if(nodes, [](const NodeView& node) { return !node.report; });
+  const auto add = [&findings](const char* about, const std::vector<AccessFinding>& list) {
+    for (const AccessFinding& one : list)
+      findings.push_back({about, Verdict::kWarning, Printable(one.found), Printable(one.hint)});
+  };
+  const auto read = [&](const char* about, const std::string& path) {
+    Result<Json> response = NewestMapOf(nodes, path, kChangePatience);
+    if (!response && response.error().code != ErrorCode::kUnimplemented) {
+      findings.push_back({about, Verdict::kWarning, "not checked: " + Describe(response.error()),
+                          "Run doctor again, as a user with `admin` on '*'."});
+    }
+    return std::move(response).value_or(Json());
+  };
+  Json users = read("grants", "/users");
+  if (!users["users"].items().empty() || !users["roles"].items().empty()) {
+    add("grants", FindWideGrants({.users = std::move(users),
+                                  .keyspaces = read("grants", "/keyspaces"),
+                                  .views = read("grants", "/views"),
+                                  .cql = read("grants", "/cql")}));
+  }
+  const bool all_encrypt = std::ranges::all_of(nodes, [](const NodeView& node) {
+    const std::string& state = node.report->raw["encryption"]["state"].Text();
+    return state == "encrypted" || state == "rewriting";
+  });
+  add("queues", FindUnencryptedQueues(read("queues", "/streams"), all_encrypt));
+}
+
 /// What the nodes that answer say. Nothing if there is no cluster to ask.
 void CheckCluster(const ClusterChoice& cluster, Findings& findings) {
   const Result<std::vector<NodeView>> nodes = FindNodes(cluster, kPatience, /*fresh=*/true);
@@ -229,6 +258,7 @@ void CheckCluster(const ClusterChoice& cluster, Findings& findings) {
   }
   if (versions.empty()) return;
   CheckKeyspaces(*nodes, findings);
+  CheckAccess(*nodes, findings);
   findings.push_back({"versions", mixed ? Verdict::kWarning : Verdict::kGood, versions,
                       "Finish the rolling upgrade: new features stay disabled until every node "
                       "runs the new version."});
