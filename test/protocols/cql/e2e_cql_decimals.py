@@ -5,7 +5,7 @@ import json
 import urllib.request
 
 from demo_cluster import DemoCluster, claim, does, main, wait_for
-from protocols.cql.e2e_cql import REPLICATION, connect
+from protocols.cql.e2e_cql import REPLICATION, connect, error_of
 
 KEYED = "AS SELECT * FROM t WHERE k IS NOT NULL AND d IS NOT NULL"
 
@@ -38,8 +38,11 @@ def the_scale_waits_for_version_12(demo):
         "INSERT INTO t (k, d) VALUES (0, 9.50)",
     )
     check(demo, "SELECT d FROM t", "9.5")
-    for words in (("set", "strict_grants", "yes"), ("mesh", "settings", "failed_agent=critical")):
-        claim("version 12" in demo.coterie(*words).err, f"{words} waits too")
+    claim("version 12" in demo.coterie("mesh", "settings", "failed_agent=critical").err, "failed_agent waits too")
+    execute(demo, "CREATE TABLE granted (k int PRIMARY KEY)", "CREATE ROLE heirs", "GRANT SELECT ON granted TO heirs")
+    error = error_of(demo.session, "DROP TABLE granted")
+    claim("Revoke the grants" in str(error), "a DROP that would leave grants behind is refused", error)
+    execute(demo, "REVOKE SELECT ON granted FROM heirs", "DROP TABLE granted")
     does(demo, "upgrade", "finalize")
     wait_for("version 12 is active", lambda: get(demo, "/status")["active_version"] >= 12)
 

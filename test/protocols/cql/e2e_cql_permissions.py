@@ -209,15 +209,15 @@ def differences_from_cassandra_give_warnings(demo):
     root = as_root(demo)
     add_user(root, "warned", "SELECT ON app.x")
     for text, expected in (
-        ("GRANT MODIFY ON ALL KEYSPACES TO warned", "other protocols"),
-        ("DROP TABLE app.x", "grants on this table stay"),
+        ("GRANT MODIFY ON ALL KEYSPACES TO warned", None),
+        ("DROP TABLE app.x", None),
         ("CREATE TABLE app.folded (k int PRIMARY KEY, v text)", None),
         ("CREATE CUSTOM INDEX ON app.folded (v) USING 'StorageAttachedIndex' WITH OPTIONS = {'ascii': 'true'}", "phonetic"),
         ("ALTER TABLE app.folded WITH cdc = true", "change feed"),
         ("ALTER TABLE app.folded WITH extensions = {'rule': 0x00}", "extensions"),
         ("ALTER TABLE app.folded WITH cdc = false AND extensions = {}", None),
         ("DROP TABLE app.folded", None),
-        ("GRANT ALL ON ALL TABLES IN KEYSPACE app TO warned", "drop the keyspace"),
+        ("GRANT ALL ON ALL TABLES IN KEYSPACE app TO warned", None),
         ("REVOKE ALL ON ALL TABLES IN KEYSPACE app FROM warned", None),
         ("REVOKE MODIFY ON ALL KEYSPACES FROM warned", None),
     ):
@@ -227,7 +227,6 @@ def differences_from_cassandra_give_warnings(demo):
 
 def grants_end_with_their_table_or_keyspace(demo):
     root = as_root(demo)
-    does(demo, "set", "strict_grants", "yes")
     keyspace, table = f"CREATE KEYSPACE gone WITH {REPLICATION}", "CREATE TABLE gone.x (k int PRIMARY KEY)"
     for text in (keyspace, table, "CREATE TYPE gone.x (k int)", "CREATE ROLE heirs", "GRANT SELECT ON gone.x TO heirs"):
         root.execute(text)
@@ -241,11 +240,14 @@ def grants_end_with_their_table_or_keyspace(demo):
             root.execute(text)
         found = [is_unauthorized(lambda text=text: session.execute(text)) for text in requests]
         claim(found == [number < refused for number in range(3)], f"the grants after {changes}", found)
+    root.execute("CREATE MATERIALIZED VIEW gone.v AS SELECT * FROM gone.x WHERE k IS NOT NULL PRIMARY KEY (k)")
+    for text in ("GRANT SELECT ON gone.v TO heirs", "DROP MATERIALIZED VIEW gone.v", "CREATE TABLE gone.v (k int PRIMARY KEY)"):
+        root.execute(text)
+    claim(is_unauthorized(lambda: session.execute("SELECT * FROM gone.v")), "a view's grants do not pass to a table of its name")
 
 
 def all_tables_leave_out_the_keyspace(demo):
     root = as_root(demo)
-    does(demo, "set", "strict_grants", "yes")
     add_user(root, "builder", "ALL ON ALL TABLES IN KEYSPACE app")
     session = log_in(demo, "builder")
     for text in ("CREATE TYPE app.part (x int)", 'CREATE TABLE app."0" (k int PRIMARY KEY)', 'INSERT INTO app."0" (k) VALUES (1)',
@@ -263,7 +265,6 @@ def all_tables_leave_out_the_keyspace(demo):
 
 def all_keyspaces_are_only_those_of_cql(demo):
     root = as_root(demo)
-    does(demo, "set", "strict_grants", "yes")
     add_user(root, "wide", "ALL ON ALL KEYSPACES")
     add_user(root, "older")
     for keyspace in ("*", "main"):

@@ -219,14 +219,15 @@ def queue_attributes_are_shown_back(demo):
           usual["CreatedTimestamp"] == usual["LastModifiedTimestamp"] and len(usual["CreatedTimestamp"]) == 10, "the defaults", usual)
 
     def policy(effect):
-        return json.dumps({"Version": "2012-10-17", "Statement": [{"Effect": effect, "Principal": "*", "Action": "sqs:SendMessage"}]})
+        return json.dumps({"Version": "2012-10-17", "Statement": [{"Effect": effect, "Principal": sns, "Action": "sqs:SendMessage"}]})
 
-    wanted = {"Policy": policy("Allow"), "KmsMasterKeyId": "alias/aws/sqs", "KmsDataKeyReusePeriodSeconds": "600",
+    sns = {"Service": "sns.amazonaws.com"}
+    wanted = {"Policy": policy("Allow"), "KmsDataKeyReusePeriodSeconds": "600",
               "DeduplicationScope": "messageGroup", "FifoThroughputLimit": "perQueue", "RedriveAllowPolicy": json.dumps(
                   {"redrivePermission": "byQueue", "sourceQueueArns": ["arn:aws:sqs:coterie:000000000000:friend.fifo"]})}
     queue = Queue(demo, "full.fifo", **wanted)
     claim(queue.attributes(list(wanted)) == wanted and Queue(demo, "full.fifo", **wanted).url == queue.url, "all are stored")
-    refused("QueueAlreadyExists", lambda: Queue(demo, "full.fifo", KmsMasterKeyId="other"))
+    refused("QueueAlreadyExists", lambda: Queue(demo, "full.fifo", KmsDataKeyReusePeriodSeconds="60"))
     for name, value in (("Policy", policy("Deny")), ("Policy", "{"), ("KmsDataKeyReusePeriodSeconds", "59"), ("RedriveAllowPolicy", "{}")):
         refused("InvalidAttributeValue", queue.set_queue_attributes, Attributes={name: value})
     queue.set_queue_attributes(Attributes={"Policy": ""})
@@ -236,16 +237,11 @@ def queue_attributes_are_shown_back(demo):
     refused("InvalidParameterValue", lambda: Queue(demo, "other.fifo", RedrivePolicy=redrive))
 
 
-def encryption_that_the_nodes_lack_gives_a_warning(demo):
-    def warns(answer):
-        return "encryption at rest" in answer["ResponseMetadata"]["HTTPHeaders"].get("x-amz-coterie-warning", "")
-
-    for name, on, off in (("KmsMasterKeyId", "alias/aws/sqs", ""), ("SqsManagedSseEnabled", "true", "false")):
-        claim(warns(sqs(demo, "n1").create_queue(QueueName=name, Attributes={name: on})), f"creating a queue with {name} warns")
-        queue = Queue(demo, name)
-        for value in (off, on):
-            answers = [queue.set_queue_attributes(Attributes={name: value}), queue.get_queue_attributes(AttributeNames=[name])]
-            claim([warns(one) for one in answers] == [value == on] * 2, f"only {name}={on} warns", answers)
+def encryption_that_the_nodes_lack_is_refused(demo):
+    queue = Queue(demo, "plain", KmsMasterKeyId="", SqsManagedSseEnabled="false")
+    for attributes in ({"KmsMasterKeyId": "alias/aws/sqs"}, {"KmsMasterKeyId": "alias/own"}, {"SqsManagedSseEnabled": "true"}):
+        refused("InvalidAttributeValue", queue.client.create_queue, QueueName="encrypted", Attributes=attributes)
+        refused("InvalidAttributeValue", queue.set_queue_attributes, Attributes=attributes)
 
 
 def flags_are_read_in_any_case(demo):
@@ -256,22 +252,9 @@ def flags_are_read_in_any_case(demo):
     claim(shown == dict.fromkeys(flags, "true"), "True is true", shown)
 
 
-def a_policy_gives_a_warning(demo):
-    def warns(answer):
-        return "Policy is not enforced" in answer["ResponseMetadata"]["HTTPHeaders"].get("x-amz-coterie-warning", "")
-
-    policy = {"Policy": json.dumps({"Statement": [{"Effect": "Allow", "Principal": "*", "Action": "sqs:SendMessage"}]})}
-    claim(warns(sqs(demo, "n1").create_queue(QueueName="policy", Attributes=policy)), "creating a queue with a policy warns")
-    queue = Queue(demo, "policy")
-    claim(warns(queue.get_queue_attributes(AttributeNames=["Policy"])), "reading it warns")
-    claim(warns(queue.set_queue_attributes(Attributes={"Policy": ""})), "removing it warns")
-    claim(not warns(queue.get_queue_attributes(AttributeNames=["Policy"])), "a queue without one gives no warning")
-    claim(warns(queue.set_queue_attributes(Attributes=policy)), "setting one warns")
-
-
 if __name__ == "__main__":
     main(message_ids_are_unique_uuids, a_dead_letter_keeps_its_id, a_message_delay_replaces_the_queue_delay, counts_need_no_consumer,
          a_purge_spares_other_consumers, an_http_message_id_counts_for_one_key,
          a_long_backlog_is_estimated, a_bad_entry_fails_alone, errors_have_their_legacy_codes, a_receive_can_be_repeated, tags_are_kept,
-         the_size_limit_counts_bytes_and_attributes, queue_attributes_are_shown_back, encryption_that_the_nodes_lack_gives_a_warning,
-         flags_are_read_in_any_case, a_policy_gives_a_warning, cluster=DemoCluster(nodes=1))
+         the_size_limit_counts_bytes_and_attributes, queue_attributes_are_shown_back, encryption_that_the_nodes_lack_is_refused,
+         flags_are_read_in_any_case, cluster=DemoCluster(nodes=1))

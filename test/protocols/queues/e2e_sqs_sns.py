@@ -60,9 +60,6 @@ def a_message_reaches_every_queue(demo):
 
 
 def the_aws_providers_requests_are_served(demo):
-    def warns(answer):
-        return "Policy is not enforced" in answer["ResponseMetadata"]["HTTPHeaders"].get("x-amz-coterie-warning", "")
-
     def change(name, value):
         return client.set_topic_attributes(TopicArn=topic, AttributeName=name, AttributeValue=value)
 
@@ -71,13 +68,12 @@ def the_aws_providers_requests_are_served(demo):
     claim(topic == "arn:aws:sns:us-east-1:000000000000:managed", "the ARN has a region", topic)
     claim({"TopicArn": topic} in client.list_topics()["Topics"], "it is listed under that ARN")
     for kind in ("Application", "Firehose", "HTTP", "Lambda", "SQS"):
-        claim(not warns(change(f"{kind}SuccessFeedbackSampleRate", "0")), "a sample rate is accepted")
+        change(f"{kind}SuccessFeedbackSampleRate", "0")
     refused("InvalidParameter", change, name="SQSSuccessFeedbackSampleRate", value="101")
     shown = client.get_topic_attributes(TopicArn=topic.replace("us-east-1", "coterie"))
     policy = shown["Attributes"]["Policy"]
-    claim(json.loads(policy)["Statement"][0]["Resource"] == topic and not warns(shown), "there is a default policy", shown)
-    answers = [change("Policy", policy), client.get_topic_attributes(TopicArn=topic), change("Policy", "")]
-    claim(all(map(warns, answers)), "setting, reading and removing a policy warns", answers)
+    claim(json.loads(policy)["Statement"][0]["Resource"] == topic, "there is a default policy", shown)
+    change("Policy", policy)
     client.delete_topic(TopicArn=topic)
 
 

@@ -127,20 +127,6 @@ def a_busy_key_moves_out_of_ranges(demo):
         claim(mover("MOVE", "absent", database) == 0, "an absent key does not move")
 
 
-def strict_key_patterns_cover_only_redis(demo):
-    for strict in ("no", "yes"):
-        does(demo, "set", "strict_grants", strict)
-        client = connect(demo)
-        claim(client("ACL", "SETUSER", strict, "on", ">secret", "~app:*", "&*", "+@all") == "OK", "the user is created")
-        claim(b"~app:*" in client("ACL", "GETUSER", strict), "its pattern is shown")
-        claim(client("AUTH", strict, "secret") == "OK", "it logs in")
-        for database in (0, 15):
-            replies = [client("SELECT", database), client("SET", "app:1", 1), client("SET", "other", 1).split()[0]]
-            claim(replies == ["OK", "OK", "NOPERM"], "the pattern applies in each database", replies)
-        replies = [client("COTERIE", "USE", "main"), client("SET", "app:1", 1)]
-        claim((replies == ["OK", "OK"]) == (strict == "no"), "only the default reaches etcd's keys", replies)
-
-
 if __name__ == "__main__":
     main(
         a_cursor_outlasts_another_scan,
@@ -151,6 +137,5 @@ if __name__ == "__main__":
         idmpauto_exports_the_id_that_redis_computes,
         a_busy_key_moves,
         a_busy_key_moves_out_of_ranges,
-        strict_key_patterns_cover_only_redis,
         cluster=DemoCluster(nodes=1, stable_leaders=True, options=["--production-defaults"]),
     )

@@ -137,7 +137,7 @@ def etcd_answers_are_bounded(demo):
 
 def acl_rules_are_enforced_or_refused(demo):
     """Authentication is disabled here; e2e_users.py has it enabled."""
-    admin, reader = Client(demo.host, RAFT), Client(demo.host, RAFT)
+    admin, reader = Client(demo.host, RAFT), Client(demo.host, CRDT)
     claim(admin("ACL", "SETUSER", "reader", "on", ">pw", "~public:*", "+get") == "OK", "a user is created")
     claim(reader("AUTH", "reader", "pw") == "OK" and reader("GET", "public:1") is None, "it reads its keys")
     refused(reader("GET", "private"), "NOPERM")
