@@ -33,9 +33,9 @@ class Cluster(DemoCluster):
         return run(*etcdctl_within(timeout), f"--endpoints={self.endpoint(*at)}", *flags(self.certificate(certificate)), *([f"--user={user}"] if user else []), *words,
                    environment=self.environment)
 
-    def client(self, name, password, node="n1", certificate="stranger", **more):
+    def client(self, name, password, node="n1", certificate="stranger", db=1, **more):
         at = self.certificate(certificate)
-        return plain_redis(self.nodes[node]["address"], 6379, db=1, username=name, password=password, ssl=True,
+        return plain_redis(self.nodes[node]["address"], 6379, db=db, username=name, password=password, ssl=True,
                            ssl_ca_certs=f"{at}/ca.crt", ssl_certfile=f"{at}/tls.crt", ssl_keyfile=f"{at}/tls.key",
                            decode_responses=True, **more)
 
@@ -112,7 +112,7 @@ def redis_asks(demo):
     claim(root.acl_setuser("carol", enabled=True, passwords=["+c"], keys=["app/*"], categories=["+@all", "-@dangerous"]), "ACL SETUSER")
     wait_for("carol is known everywhere", lambda: all(
         demo.client("root", "r00t", node).acl_getuser("carol") for node in demo.nodes))
-    claim(demo.client("carol", "c", "n2").get("app/r") is not None, "carol reads at another node")
+    claim(demo.client("carol", "c", "n2", db=0).set("app/r", "carol"), "carol writes at another node")
     claim(denied(demo.ctl("get", "app/0", user="carol:c")), "rules that only Redis has are heeded by keeping her there")
 
 
