@@ -182,3 +182,4 @@ COT_FEATURE(kSqlVectors, 12)  // the extension vector, with its types and indexe
 COT_FEATURE(kSqlSettingNames, 12)  // roles, databases and functions store the newest settings
 COT_FEATURE(kKafka44Settings, 12)  // the topic settings that Kafka 4.4 added
 COT_FEATURE(kWidenedRights, 13)  // users and roles record when they last gained a right
+COT_FEATURE(kErasableEventKeys, 13)  // a backup erases shredded event keys from earlier ones
