@@ -76,7 +76,7 @@ TEST_F(AccessKeysTest, ARestoreSkipsIdsThatAreInUse) {
   Users target;
   AddUser(target, "cy", {});
   ASSERT_TRUE(AddAccessKey(target, "cy", Key("taken")));
-  const Restored done = Restore(target, CopyFor(users_, /*passwords=*/true), "secret");
+  const Restored done = *Restore(target, CopyFor(users_, /*passwords=*/true), "secret");
   EXPECT_EQ(done.skipped_access_keys, std::vector<std::string>{"taken"});
   EXPECT_EQ(target.Find("ann")->access_keys, std::vector{Key("free")});
   EXPECT_FALSE(HasLoginRecords(CopyFor(users_, /*passwords=*/false)));

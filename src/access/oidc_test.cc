@@ -138,7 +138,7 @@ TEST_F(ExternalUsersTest, ARestoreMapsNoGroupToARoleThatAllowsMore) {
   Users target;
   AddRole(target, "role1");
   AddGrant(target, {true, "role1"}, {"main", {}, kAdmin});
-  Restore(target, CopyFor(users_, /*passwords=*/false), "secret");
+  ASSERT_TRUE(Restore(target, CopyFor(users_, /*passwords=*/false), "secret"));
   EXPECT_EQ(target.Find("ann")->roles, RoleNames{"role0"});
   EXPECT_EQ(target.oidc.at("default").group_roles.at("group0"), std::set<std::string>{"role0"});
   EXPECT_EQ(target.oidc.at("default").client_secret, "");

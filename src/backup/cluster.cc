@@ -7,7 +7,8 @@
 #include <utility>
 
 #include "backup/source_version.h"
-#include "client/listed.h"
+#include "node/control/users_codec.h"
+#include "security/base64.h"
 
 namespace coterie::cli {
 namespace {
@@ -106,8 +107,10 @@ Status CopyCluster(const ClusterChoice& cluster, BackupManifest& manifest) {
   what.Set("do", "copy").Set("passwords", manifest.salt.empty() ? "no" : "yes");
   Result<Json> users = AskCluster(cluster, Post("/users", what), kChangePatience);
   if (!users && !IsLeftOut(users.error())) return std::unexpected(std::move(users.error()));
-  if (!users) fmt::print(stderr, "Skipped users: {}\n", Describe(users.error()));
-  if (users) {
+  if (!users) {
+    fmt::print(stderr, "Skipped users: {}\n", Describe(users.error()));
+    if (users.error().code == ErrorCode::kPermissionDenied) manifest.authentication = true;
+  } else {
     COT_ASSIGN(const std::uint32_t version, ActiveVersionOf(cluster));
     RecordVersionOfUsers(version, *users);
     manifest.users = std::move(*users);
@@ -139,41 +142,33 @@ std::string ClusterText(const BackupManifest& manifest) {
   return fmt::format("{}; {}", text, Counted(settings, "setting"));
 }
 
-Result<std::string> RestoreUsers(const ClusterChoice& cluster, const BackupManifest& manifest) {
-  if (manifest.users.IsNull()) return Fail(ErrorCode::kNotFound, "The backup has no users.");
-  COT_TRY(CheckVersionOfUsers(cluster, manifest.users));
+Result<access::Users> SavedUsers(const Json& saved) {
+  const auto bytes = security::FromBase64(saved["copy"].Text());
+  control::Users message;
+  if (bytes && message.ParseFromString(*bytes)) return node::FromProto(message);
+  return Fail(ErrorCode::kDamagedBackup, "The backup's users are damaged.");
+}
+
+Result<std::optional<access::Users>> CurrentUsers(const ClusterChoice& cluster) {
   Json what = Json::Object();
-  what.Set("do", "restore").Set("copy", manifest.users["copy"]);
-  COT_ASSIGN(const Json done, AskCluster(cluster, Post("/users", what), kChangePatience));
-  std::string text;
-  const auto tell = [&](std::string_view words, std::string_view member) {
-    const std::vector<std::string> names = Texts(done[member]);
-    if (!names.empty()) text += fmt::format("{}: {}.\n", words, Listed(names));
-  };
-  tell("Restored users", "users");
-  tell("Restored roles", "roles");
-  tell("Already existed, left unchanged", "kept");
-  tell("Role assignments skipped, because these roles have different grants in this cluster",
-       "withheld");
-  tell("Access keys skipped, because their IDs are in use in this cluster", "skipped_access_keys");
-  if (!manifest.users["passwords"].Bool() && !done["users"].items().empty()) {
-    text +=
-        "The backup is not encrypted, so it has no passwords. Set them with `coterie user password "
-        "NAME`; client certificates still work.\n";
+  what.Set("do", "copy");
+  const Result<Json> copied = AskCluster(cluster, Post("/users", what), kChangePatience);
+  if (!copied && copied.error().code == ErrorCode::kPermissionDenied) return std::nullopt;
+  if (!copied && !IsLeftOut(copied.error())) return std::unexpected(copied.error());
+  COT_ASSIGN(access::Users users, SavedUsers(copied.value_or(Json())));
+  return users;
+}
+
+Result<bool> HasAuthentication(const ClusterChoice& cluster) {
+  COT_ASSIGN(const auto users, CurrentUsers(cluster));
+  return !users || users->enabled;
+}
+
+Status RestoreRevocations(const ClusterChoice& cluster, const BackupManifest& manifest) {
+  for (const Json& one : manifest.settings["revocations"].items()) {
+    COT_TRY(AskCluster(cluster, Post("/certificates", one), kChangePatience));
   }
-  const std::vector<std::string> with_keys = Texts(done["access_keys"]);
-  std::vector<std::string> changed = Texts(done["users"]);
-  std::erase_if(changed,
-                [&](const std::string& name) { return std::ranges::count(with_keys, name) > 0; });
-  if (!changed.empty()) {
-    text += fmt::format(
-        "These users have new S3 and SQS access keys, which `coterie fs access-key` shows: {}.\n",
-        Listed(changed));
-  }
-  text += done["enabled"].Bool()
-              ? "Authentication is enabled: pass --user NAME or set COTERIE_USER.\n"
-              : "Authentication is disabled. Enable it with `coterie auth enable`.\n";
-  return text;
+  return Ok();
 }
 
 Result<std::string> RestoreSettings(const ClusterChoice& cluster, const BackupManifest& manifest) {
@@ -193,9 +188,6 @@ Result<std::string> RestoreSettings(const ClusterChoice& cluster, const BackupMa
                         one["name"].Text(), Describe(set.error()));
   }
   const auto& revocations = manifest.settings["revocations"].items();
-  for (const Json& one : revocations) {
-    COT_TRY(AskCluster(cluster, Post("/certificates", one), kChangePatience));
-  }
   text += fmt::format("Restored {} of {} settings; certificates of {} names are revoked.\n", done,
                       told.size(), revocations.size());
   COT_ASSIGN(const std::string schedules,

@@ -1,7 +1,9 @@
 #pragma once
 
+#include <optional>
 #include <string>
 
+#include "access/users.h"
 #include "backup/manifest.h"
 #include "base/status.h"
 #include "client/cluster_nodes.h"
@@ -17,12 +19,19 @@ Status CopyCluster(const ClusterChoice& cluster, BackupManifest& manifest);
 /// "3 users and 1 role, without passwords; 4 settings"; "": it has none of that.
 std::string ClusterText(const BackupManifest& manifest);
 
-// Both answer, in lines for people, what came back, and what did not and why. Errors: as
-// AskCluster; kNotFound: the backup has none.
+/// The users in `saved`, which is a manifest's `users`; none if that is null. Error kDamagedBackup.
+Result<access::Users> SavedUsers(const Json& saved);
+/// The cluster's users, without passwords. nullopt: this user may not read them. Errors: as
+/// AskCluster.
+Result<std::optional<access::Users>> CurrentUsers(const ClusterChoice& cluster);
+/// Errors: as AskCluster.
+Result<bool> HasAuthentication(const ClusterChoice& cluster);
 
-/// Adds those who are not there; who is there stays as it is.
-Result<std::string> RestoreUsers(const ClusterChoice& cluster, const BackupManifest& manifest);
-/// In the place of what the cluster was told before.
+/// Revokes the certificates that the backup's cluster had revoked. Errors: as AskCluster.
+Status RestoreRevocations(const ClusterChoice& cluster, const BackupManifest& manifest);
+/// The other settings, in the place of what the cluster was told before. Returns, in lines for
+/// people, what came back, and what did not and why. Errors: as AskCluster; kNotFound: the backup
+/// has none.
 Result<std::string> RestoreSettings(const ClusterChoice& cluster, const BackupManifest& manifest);
 
 }  // namespace coterie::cli

@@ -76,14 +76,18 @@ Result<std::vector<Json>> ClusterChanges::Record(BackupManifest& manifest, bool 
       NoteIfDropped(keyspace, map["keyspaces"].items(), now_ms);
   }
   NoteLaterKeyspaces(manifest, map["keyspaces"].items());
-  if (whole && copied_version_ != seen_version_ && !manifest.users.IsNull()) {
+  if (copied_version_ == seen_version_) return map["keyspaces"].items();
+  if (!manifest.authentication && !manifest.archive_authentication) {
+    COT_ASSIGN(manifest.archive_authentication, HasAuthentication(cluster_));
+  }
+  if (whole && !manifest.users.IsNull()) {
     BackupManifest current;
     current.salt = manifest.salt;
     COT_TRY(CopyCluster(cluster_, current));
     StoreIfChanged(manifest.users, std::move(current.users), now_ms);
     StoreIfChanged(manifest.settings, std::move(current.settings), now_ms);
-    copied_version_ = seen_version_;
   }
+  copied_version_ = seen_version_;
   return map["keyspaces"].items();
 }
 

@@ -10,6 +10,7 @@
 #include "backup/cluster.h"
 #include "backup/copy.h"
 #include "backup/past.h"
+#include "backup/restore_access.h"
 #include "backup/restore_journal.h"
 #include "backup/source_version.h"
 #include "backup/sql_repair.h"
@@ -63,7 +64,6 @@ class ClusterRestore {
                   .plan = plan_.id,
                   .times = times,
                   .begun_s = DateNow(),
-                  .authentication = journal_.authentication,
                   .supported = journal_.supported};
     }
     COT_TRY(CheckVersionOfUsers(spec_.cluster, plan_.cluster.users));
@@ -85,7 +85,7 @@ class ClusterRestore {
                  TimeText(times.limit_ms));
     }
     if (!journal_.supported) Say("Before cluster version 12, a restore cannot be resumed.\n");
-    return Ok();
+    return CheckAccess();
   }
 
   Status Run() {
@@ -137,6 +137,39 @@ class ClusterRestore {
     return Ok();
   }
 
+  AccessRestore Access() const {
+    AccessRestore access{.cluster = spec_.cluster,
+                         .manifest = backup_.manifest,
+                         .uses_archive = options_.goal.use_archive,
+                         .everything = true,
+                         .replace = spec_.replace};
+    if (!journal_.has_users && !plan_.cluster.users.IsNull()) access.users = &plan_.cluster.users;
+    for (const Step& step : plan_.steps) access.keyspaces.push_back(step.keyspace);
+    return access;
+  }
+
+  Status CheckAccess() const {
+    COT_ASSIGN(const bool affects_clients, CheckAccessRestore(Access()));
+    if (!affects_clients || spec_.replace || journal_.steps_done > 0) return Ok();
+    // A cluster that is in use must be refused before its clients lose their access.
+    for (const Step& step : plan_.steps) {
+      COT_TRY(CheckKeyspaceRestore(spec_, session_, backup_, *step.keyspace, step.keyspace->name));
+    }
+    return Ok();
+  }
+
+  /// What protects the data comes before any of it.
+  Status RestoreAccess() {
+    if (journal_.has_users) return Ok();
+    COT_TRY(RestoreRevocations(spec_.cluster, plan_.cluster));
+    if (!plan_.cluster.users.IsNull()) {
+      COT_ASSIGN(const std::string text, RestoreUsers(Access()));
+      Say(text);
+    }
+    journal_.has_users = true;
+    return Save();
+  }
+
   void Say(const std::string& text) const {
     fmt::print(options_.out, "{}", text);
     std::ignore = std::fflush(options_.out);  // a log must show where a killed command was
@@ -160,6 +193,7 @@ class ClusterRestore {
 
   Status RunStages() {
     COT_TRY(Save());
+    COT_TRY(RestoreAccess());
     COT_ASSIGN(const Json map, NewestMap(spec_.cluster, "/keyspaces", kChangePatience));
     const std::vector<Json>& existing = map["keyspaces"].items();
     for (std::size_t i = 0; i < plan_.steps.size(); ++i) {
@@ -175,22 +209,15 @@ class ClusterRestore {
     spec_.pause.End();
     if (journal_.stage == Stage::kKeyspaces) COT_TRY(Enter(Stage::kViewsAndSettings));
     Say(ResumeViews(spec_.cluster, possible_views_));
-    if (journal_.stage == Stage::kViewsAndSettings) {
-      if (!plan_.cluster.settings.IsNull()) {
-        COT_ASSIGN(const std::string text, RestoreSettings(spec_.cluster, plan_.cluster));
-        Say(text);
-      }
-      COT_TRY(Enter(Stage::kUsers));
-    }
-    if (plan_.cluster.users.IsNull()) return Enter(Stage::kFinished);
     if (journal_.stage == Stage::kFinished) {
       Say("An earlier run has restored the users and settings.\n");
       return Ok();
     }
-    COT_ASSIGN(const std::string text, RestoreUsers(spec_.cluster, plan_.cluster));
-    Say(text);
-    const Status saved = Enter(Stage::kFinished);  // refused if authentication is now enabled
-    return !saved && saved.error().code == ErrorCode::kBeingRestored ? saved : Ok();
+    if (!plan_.cluster.settings.IsNull()) {
+      COT_ASSIGN(const std::string text, RestoreSettings(spec_.cluster, plan_.cluster));
+      Say(text);
+    }
+    return Enter(Stage::kFinished);
   }
 
   /// `there`: the cluster's keyspace of that name; null: none.
@@ -201,7 +228,8 @@ class ClusterRestore {
     // A half-built view loses its name when it is complete.
     if (done && there == nullptr && from.name.ends_with("--next")) return Ok();
     const bool kept = there != nullptr && (done || HasStagedShard(*there));
-    if (from.declared["partition"].Text() == "range" && (!kept || journal_.stage < Stage::kUsers))
+    const bool finished = journal_.stage == Stage::kFinished;
+    if (from.declared["partition"].Text() == "range" && (!kept || !finished))
       possible_views_.push_back(from.name);
     if (kept) {
       SayKept(from.name);

@@ -24,7 +24,7 @@ struct ClusterRestoreReport {
   bool sound = true;  ///< the plan has no shortfall, and no salvaged database has a fault
 };
 
-/// Restores all keyspaces, then views, settings and users, or resumes such a restore. Errors: as
+/// Restores users, all keyspaces, then views and settings, or resumes such a restore. Errors: as
 /// ChooseRestoreTimes and RestorePast. Blocks.
 Result<ClusterRestoreReport> RestoreWholeCluster(const RestoreSpec& spec, AdminSession& session,
                                                  OpenBackup& backup,

@@ -10,6 +10,7 @@
 #include "backup/cluster.h"
 #include "backup/copy.h"
 #include "backup/effects.h"
+#include "backup/event_keys.h"
 #include "backup/files.h"
 #include "backup/restore.h"
 #include "backup/source_version.h"
@@ -220,6 +221,16 @@ bool AllowsEffects(const NodeView& node) {
   return HasFeature(ReportedVersionOf(node), Feature::kSqlEffects);
 }
 
+bool AllowsErasure(const NodeView& node) {
+  return HasFeature(ReportedVersionOf(node), Feature::kErasableEventKeys);
+}
+
+Status RecordAuthentication(const ClusterChoice& cluster, BackupManifest& manifest) {
+  if (manifest.authentication) return Ok();
+  COT_ASSIGN(manifest.authentication, HasAuthentication(cluster));
+  return Ok();
+}
+
 /// `nodes` are from before the copy, during which the version may have risen.
 Status RecordVersionOfKeyspaces(const ClusterChoice& cluster, const std::vector<NodeView>& nodes,
                                 BackupManifest& manifest) {
@@ -253,14 +264,15 @@ void ReportCompleted(const std::vector<NodeView>& nodes, const BackupManifest& m
 
 }  // namespace
 
-void WarnOfPlainBackup(const std::vector<NodeView>& nodes, const BackupKey& key) {
-  const auto encrypts = [](const NodeView& node) {
+Status CheckBackupKey(const std::vector<NodeView>& nodes, const BackupKey& key) {
+  const auto encrypting = std::ranges::find_if(nodes, [](const NodeView& node) {
     return node.report && !node.report->raw["encryption"].IsNull();
-  };
-  if (!key.secret.empty() || std::ranges::none_of(nodes, encrypts)) return;
-  fmt::print(stderr,
-             "Warning: the cluster is encrypted at rest, but this backup is not. Pass --key-file "
-             "to encrypt it.\n");
+  });
+  if (!key.secret.empty() || encrypting == nodes.end()) return Ok();
+  return Fail(ErrorCode::kInvalidArgument,
+              fmt::format("Node {} encrypts its data, so a backup must be encrypted too. Create it "
+                          "with --key-file.",
+                          encrypting->name));
 }
 
 Result<BackupManifest> CreateBackup(const BackupSpec& spec, AdminSession& session,
@@ -268,7 +280,7 @@ Result<BackupManifest> CreateBackup(const BackupSpec& spec, AdminSession& sessio
   COT_ASSIGN(const std::vector<NodeView> nodes, FindNodesWithRetry(spec.cluster, kReadPatience));
   COT_ASSIGN(const Json map, NewestMap(spec.cluster, "/keyspaces", kReadPatience));
   COT_ASSIGN(std::vector<Json> keyspaces, Chosen(spec.keyspaces, map));
-  WarnOfPlainBackup(nodes, spec.key);
+  COT_TRY(CheckBackupKey(nodes, spec.key));
   std::string cluster;
   for (const NodeView& node : nodes) {
     if (node.report) cluster = node.report->cluster;
@@ -276,6 +288,9 @@ Result<BackupManifest> CreateBackup(const BackupSpec& spec, AdminSession& sessio
   COT_ASSIGN(const auto backup, BeginIn(spec, places, session.world().random(), cluster));
   if (std::ranges::any_of(nodes, AllowsSegments)) backup->segment_bytes = kSegmentBytes;
   BackupManifest& manifest = backup->manifest;
+  if (manifest.keyspaces.empty())
+    manifest.erasable_keys = std::ranges::any_of(nodes, AllowsErasure);
+  COT_TRY(RecordAuthentication(spec.cluster, manifest));  // also for a backup that is interrupted
   if (spec.keyspaces.empty()) {
     manifest.skipped.clear();
     for (const Json& keyspace : map["keyspaces"].items()) {
@@ -296,7 +311,8 @@ Result<BackupManifest> CreateBackup(const BackupSpec& spec, AdminSession& sessio
   if (may_have_effects) effects.FindNewUsers();
   COT_TRY(effects.Archive());
   COT_TRY(RecordVersionOfKeyspaces(spec.cluster, nodes, manifest));
-  if (spec.keyspaces.empty()) COT_TRY(CopyCluster(spec.cluster, manifest));
+  COT_TRY(spec.keyspaces.empty() ? CopyCluster(spec.cluster, manifest)
+                                 : RecordAuthentication(spec.cluster, manifest));
   for (const BackupManifest::Unreadable& keyspace : unreadable) {
     std::erase_if(manifest.unreadable, [&](const auto& one) { return one.name == keyspace.name; });
     manifest.unreadable.push_back(keyspace);
@@ -309,6 +325,7 @@ Result<BackupManifest> CreateBackup(const BackupSpec& spec, AdminSession& sessio
   COT_TRY(WriteManifest(places, spec.dir, manifest, spec.key));
   ReportCompleted(nodes, manifest);
   NoteFullReads(manifest);
+  EraseShreddedKeys(*backup);
   return std::move(manifest);
 }
 

@@ -32,7 +32,7 @@ struct BackupSpec {
 Result<BackupManifest> CreateBackup(const BackupSpec& spec, AdminSession& session,
                                     BackupPlaces& places);
 
-/// Prints a warning if there is no key although a node encrypts its own files.
-void WarnOfPlainBackup(const std::vector<NodeView>& nodes, const BackupKey& key);
+/// Error kInvalidArgument: there is no key, although a node encrypts its own files.
+Status CheckBackupKey(const std::vector<NodeView>& nodes, const BackupKey& key);
 
 }  // namespace coterie::cli

@@ -7,8 +7,10 @@
 #include <utility>
 
 #include "backup/block_patch.h"
+#include "backup/event_keys.h"
 #include "base/json_quote.h"
 #include "base/utf8.h"
+#include "keyspace/events.h"
 #include "security/authority.h"
 
 namespace coterie::cli {
@@ -200,7 +202,7 @@ Result<std::vector<std::string>> DamageOf(OpenBackup& backup, const std::string&
   storage::BackupDigest digest;
   std::string last_key, why;
   std::uint64_t next = 0;
-  bool ended = false;
+  bool ended = false, erased = false;
   const auto note = [&](const std::string& before) {
     damage.push_back(fmt::format("{}: keyspace {}: keys {} {} are damaged or missing{}", part.file,
                                  keyspace,
@@ -223,9 +225,13 @@ Result<std::vector<std::string>> DamageOf(OpenBackup& backup, const std::string&
     ended = block.last;
     if (!block.last_key.empty()) last_key = block.last_key;
     std::string_view records = block.records;
-    while (const auto record = storage::NextRecord(records)) digest.Add(*record);
+    while (const auto record = storage::NextRecord(records)) {
+      digest.Add(*record);
+      erased = erased || (keyspace == keyspace::kEventKeys && IsErasedKey(*record));
+    }
   }
   if (!ended) note("up to the last");
+  if (erased) digest.sum = part.digest.sum;  // the manifest has the sum from before the erasure
   if (damage.empty() && !digest.SameAs(part.digest)) {
     damage.push_back(fmt::format("{}: keyspace {}: digest mismatch: found {}, expected {}",
                                  part.file, keyspace, digest.ToText(), part.digest.ToText()));

@@ -173,6 +173,9 @@ Json ToJson(const BackupManifest& manifest) {
   if (!manifest.unreadable.empty()) document.Set("unreadable", UnreadableJson(manifest));
   if (!manifest.cluster_id.empty()) document.Set("cluster_id", manifest.cluster_id);
   if (!manifest.skipped.empty()) document.Set("skipped", SkippedJson(manifest));
+  if (manifest.authentication) document.Set("authentication", true);
+  if (manifest.archive_authentication) document.Set("archive_authentication", true);
+  if (manifest.erasable_keys) document.Set("erasable_keys", true);
   return document;
 }
 
@@ -190,6 +193,9 @@ BackupManifest ManifestOf(const Json& document) {
         {Number(item["id"].Text()), item["dir"].Text(), item["begun_s"].Int()});
   }
   manifest.cluster_id = document["cluster_id"].Text();
+  manifest.authentication = document["authentication"].Bool();
+  manifest.archive_authentication = document["archive_authentication"].Bool();
+  manifest.erasable_keys = document["erasable_keys"].Bool();
   for (const Json& name : document["skipped"].items()) manifest.skipped.push_back(name.Text());
   for (const Json& item : document["unreadable"].items())
     manifest.unreadable.push_back({item["name"].Text(), item["reason"].Text()});

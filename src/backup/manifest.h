@@ -118,6 +118,12 @@ struct BackupManifest {
   std::vector<std::string> skipped{};
   /// Tells clusters of the same name apart; "": not known.
   std::string cluster_id{};
+  // Whether the cluster had authentication during the backup, and at any time of its archive. In
+  // backups of earlier releases, only `users` tells.
+  bool authentication = false;
+  bool archive_authentication = false;
+  /// Later backups may rewrite its files of `event-keys`, to which none refers (event_keys.h).
+  bool erasable_keys = false;
 
   const BackedUpKeyspace* Find(std::string_view keyspace) const;
 };

@@ -3,6 +3,7 @@
 #include <set>
 #include <utility>
 
+#include "keyspace/events.h"
 #include "keyspace/files.h"
 
 namespace coterie::cli {
@@ -28,7 +29,8 @@ Status CheckIndexedFiles(OpenBackup& backup, const std::vector<IndexedBlock>& in
 Result<KeyspaceBase> KeyspaceBase::Of(OpenBackup& backup, const std::string& keyspace,
                                       bool may_patch) {
   KeyspaceBase base;
-  if (backup.manifest.since.empty()) return base;
+  // A reference to the base's event keys would break when a shredded one is erased there.
+  if (backup.manifest.since.empty() || keyspace == keyspace::kEventKeys) return base;
   COT_ASSIGN(OpenBackup* const since, backup.Earlier(backup.manifest.since.front().id));
   base.saved = since->manifest.Find(keyspace);
   if (base.saved == nullptr) return base;

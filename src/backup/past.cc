@@ -12,6 +12,7 @@
 #include <utility>
 
 #include "backup/archived_states.h"
+#include "backup/event_keys.h"
 #include "backup/past_models.h"
 #include "backup/selective_restore.h"
 #include "backup/writer.h"
@@ -234,7 +235,9 @@ Result<std::string> RestoreMerged(const RestoreSpec& spec, AdminSession& session
   const bool to_end = until.at_ms >= from.archived.at_ms;
   BackupMoment last = to_end ? kAfterAllWindows : until;
   if (target.cut != nullptr) last = {0, target.cut->members.at(&from).until_ms};
+  RestoreSpec with_shreds = spec;
   if (from.name == keyspace::kEventKeys && last.at_ms < from.archived.at_ms) {
+    COT_ASSIGN(with_shreds.shredded_keys, ShreddedKeysIn(backup, from));
     COT_ASSIGN(last.at_ms, TimeOfEventKeys(backup, from, last.at_ms));
   }
   BackupManifest manifest = backup.manifest;
@@ -245,7 +248,7 @@ Result<std::string> RestoreMerged(const RestoreSpec& spec, AdminSession& session
   Result<std::string> done = std::string();
   const auto past = CopyPast(backup, from, last, copy, spec.pause, target.cut, &at);
   if (past) {
-    done = *past ? RestoreRaised(spec, session, copy, **past, name, target.revision_date_s)
+    done = *past ? RestoreRaised(with_shreds, session, copy, **past, name, target.revision_date_s)
                  : RestoreSelected(spec, session, backup, from, name);
   } else {
     done = std::unexpected(past.error());

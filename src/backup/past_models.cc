@@ -97,7 +97,8 @@ class EventMerge {
     COT_ASSIGN(const auto stream,
                ParseEventRecord<events::StreamRecord>(SplitEventRow(stored->second.bytes).second));
     if (event.revision() < stream.removed()) {  // since it was read
-      record.set_digest(events::DigestOf(record.event()));
+      // An erased key has its digest already (event_keys.h).
+      if (record.digest().empty()) record.set_digest(events::DigestOf(record.event()));
       record.clear_event();
       record.clear_places();
       return Put(key, record.SerializeAsString(), /*passing=*/false);
@@ -196,8 +197,12 @@ Status CopyPastEvents(PastCopy& copy) {
   COT_ASSIGN(const StateUntil state, ReadStateUntil(copy, copy.until.at_ms));
   copy.same_as_backup = state.windows() == 0;
   if (copy.same_as_backup) return Ok();
+  return MergeEvents(copy, state.rows(), state.windows());
+}
+
+Status MergeEvents(PastCopy& copy, const StateRows& state, std::uint64_t windows) {
   events::ShardRecord shard;
-  for (const auto& [key, row] : state.rows()) {
+  for (const auto& [key, row] : state) {
     const bool is_meta = key.starts_with(events::layout::kMeta);
     if (is_meta) {
       COT_ASSIGN(shard, ParseEventRecord<events::ShardRecord>(SplitEventRow(row.bytes).second));
@@ -205,10 +210,10 @@ Status CopyPastEvents(PastCopy& copy) {
     COT_TRY(copy.write(row.record(/*passing=*/!is_meta)));
   }
   copy.at.revision = static_cast<std::int64_t>(shard.last());
-  EventMerge merge(state.rows(), shard.last(), copy.write);
+  EventMerge merge(state, shard.last(), copy.write);
   COT_TRY(VisitBackup(copy, [&merge](const BackupRecord& row) { return merge.Take(row.bytes); }));
-  COT_TRY(VisitLogRows(copy, state.windows(),
-                       [&merge](std::string_view row) { return merge.Take(row); }));
+  if (windows > 0)
+    COT_TRY(VisitLogRows(copy, windows, [&](std::string_view row) { return merge.Take(row); }));
   if (!merge.complete()) return Fail(ErrorCode::kDamagedBackup, "the archive lacks events");
   return Ok();
 }

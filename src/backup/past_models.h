@@ -26,6 +26,8 @@ Status CopyPastStreams(PastCopy& copy);
 /// For a member of `copy.cut`.
 Status CopyStreamsAtCut(PastCopy& copy, std::vector<std::string>& warnings);
 Status CopyPastEvents(PastCopy& copy);
+/// Writes `state`, and the events of the backup and of the archive's first windows as it has them.
+Status MergeEvents(PastCopy& copy, const StateRows& state, std::uint64_t windows);
 Status CopyPastTables(PastCopy& copy);
 /// `declared` and `warnings` are those of the new backup.
 Status CopyPastFiles(PastCopy& copy, Json& declared, std::vector<std::string>& warnings);

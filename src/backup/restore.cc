@@ -13,6 +13,7 @@
 
 #include "backup/copy.h"
 #include "backup/cql_records.h"
+#include "backup/event_keys.h"
 #include "backup/file_features.h"
 #include "backup/main_erasure.h"
 #include "backup/redis_packs.h"
@@ -27,6 +28,7 @@
 #include "client/keyspace_view.h"
 #include "client/process.h"
 #include "keyspace/data_model.h"
+#include "keyspace/events.h"
 #include "keyspace/files.h"
 #include "keyspace/redis_database.h"
 #include "keyspace/staging.h"
@@ -119,6 +121,40 @@ class KeyspaceRestore {
     return RunInPlace();
   }
 
+  /// Changes nothing.
+  Status Check() {
+    Result<Json> found = DeclaredKeyspace(spec_.cluster, name_);
+    if (!found && found.error().code != ErrorCode::kNoKeyspace)
+      return std::unexpected(found.error());
+    if (found) there_ = std::move(*found);
+    COT_TRY(CheckVersionOfKeyspace(spec_.cluster, from_.declared));
+    COT_TRY(CheckFileFeatures(spec_, backup_, from_));
+    COT_TRY(CheckRedisPacks(spec_, backup_, from_));
+    COT_ASSIGN(confined_to_, CommonDataCenters(backup_, from_));
+    if (confined_to_ && confined_to_->empty() && !spec_.ignore_placement && !spec_.stage_anywhere) {
+      return Fail(
+          ErrorCode::kPromiseContradiction,
+          "The backup's confined buckets have no data center in common, through which their "
+          "bytes could be restored. Restore each with --bucket, or pass --stage-anywhere.");
+    }
+    const bool stays = there() != nullptr && !Replaces();
+    if (stays) COT_TRY(CheckTargetConfined(spec_, from_, there_));
+    COT_TRY(CheckDataCentersExist(spec_, from_, there()));
+    if (!stays || Erases()) return Ok();
+    if (!HidesImports() || OutgrowsDefault()) return CheckEmpty(copy_, there_);
+    if (HasRedisModel(from_.declared) || HasRedisModel(there_)) return Ok();
+    // The keyspace ignores a backup that it has imported before, whatever it holds by now.
+    const Result<BackedUpKeyspace> held = CopyOut(copy_, there_, nullptr);
+    found_erased_ = !held && held.error().code == ErrorCode::kBeingRestored;
+    if (found_erased_ && spec_.replace) return Ok();
+    if (!held) return std::unexpected(held.error());
+    if (held->moment().revision <= 1 || held->digest().SameAs(from_.digest())) return Ok();
+    return Fail(
+        ErrorCode::kNotEmpty,
+        fmt::format("Keyspace '{}' has been written to{}.", name_,
+                    name_ == "main" ? ", and only --everything --replace replaces it" : ""));
+  }
+
  private:
   const Json* there() const { return there_.IsNull() ? nullptr : &there_; }
   bool Replaces() const { return there() != nullptr && spec_.replace && name_ != "main"; }
@@ -161,40 +197,6 @@ class KeyspaceRestore {
     if (ArchiveModelOf(from_.declared) == ArchiveModel::kStreams) return spec_.replace;
     if (there() == nullptr || OutgrowsDefault()) return true;
     return name_ != "main" && !HidesImports() && there_["spans"].items().empty();
-  }
-
-  /// Changes nothing.
-  Status Check() {
-    Result<Json> found = DeclaredKeyspace(spec_.cluster, name_);
-    if (!found && found.error().code != ErrorCode::kNoKeyspace)
-      return std::unexpected(found.error());
-    if (found) there_ = std::move(*found);
-    COT_TRY(CheckVersionOfKeyspace(spec_.cluster, from_.declared));
-    COT_TRY(CheckFileFeatures(spec_, backup_, from_));
-    COT_TRY(CheckRedisPacks(spec_, backup_, from_));
-    COT_ASSIGN(confined_to_, CommonDataCenters(backup_, from_));
-    if (confined_to_ && confined_to_->empty() && !spec_.ignore_placement && !spec_.stage_anywhere) {
-      return Fail(
-          ErrorCode::kPromiseContradiction,
-          "The backup's confined buckets have no data center in common, through which their "
-          "bytes could be restored. Restore each with --bucket, or pass --stage-anywhere.");
-    }
-    const bool stays = there() != nullptr && !Replaces();
-    if (stays) COT_TRY(CheckTargetConfined(spec_, from_, there_));
-    COT_TRY(CheckDataCentersExist(spec_, from_, there()));
-    if (!stays || Erases()) return Ok();
-    if (!HidesImports() || OutgrowsDefault()) return CheckEmpty(copy_, there_);
-    if (HasRedisModel(from_.declared) || HasRedisModel(there_)) return Ok();
-    // The keyspace ignores a backup that it has imported before, whatever it holds by now.
-    const Result<BackedUpKeyspace> held = CopyOut(copy_, there_, nullptr);
-    found_erased_ = !held && held.error().code == ErrorCode::kBeingRestored;
-    if (found_erased_ && spec_.replace) return Ok();
-    if (!held) return std::unexpected(held.error());
-    if (held->moment().revision <= 1 || held->digest().SameAs(from_.digest())) return Ok();
-    return Fail(
-        ErrorCode::kNotEmpty,
-        fmt::format("Keyspace '{}' has been written to{}.", name_,
-                    name_ == "main" ? ", and only --everything --replace replaces it" : ""));
   }
 
   Result<RedisNumber> ChooseNumber() const {
@@ -417,10 +419,21 @@ void EndProgress() {
   if (IsTerminal(STDERR_FILENO)) fmt::print(stderr, "\r{:70}\r", "");
 }
 
+Status CheckKeyspaceRestore(const RestoreSpec& spec, AdminSession& session, OpenBackup& backup,
+                            const BackedUpKeyspace& from, const std::string& name) {
+  return KeyspaceRestore(spec, session, backup, from, name).Check();
+}
+
 Result<std::string> RestoreKeyspace(const RestoreSpec& spec, AdminSession& session,
                                     OpenBackup& backup, const BackedUpKeyspace& from,
                                     const std::string& name) {
-  COT_ASSIGN(std::string done, KeyspaceRestore(spec, session, backup, from, name).Run());
+  const auto restore = [&](const RestoreSpec& how, OpenBackup& source,
+                           const BackedUpKeyspace& saved) {
+    return KeyspaceRestore(how, session, source, saved, name).Run();
+  };
+  COT_ASSIGN(std::string done, from.name == keyspace::kEventKeys
+                                   ? RestoreEventKeys(spec, session, backup, from, restore)
+                                   : restore(spec, backup, from));
   for (const std::string& warning : from.warnings)
     fmt::print(stderr, "Warning: {}: {}\n", from.name, warning);
   return done;

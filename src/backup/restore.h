@@ -2,6 +2,7 @@
 
 #include <cstdint>
 #include <functional>
+#include <set>
 #include <string>
 #include <string_view>
 
@@ -30,6 +31,10 @@ struct RestoreSpec {
   /// Gets a shard ID of a hidden keyspace that is complete and about to take its name, or 0 before
   /// `main` is erased. May be null.
   std::function<Status(std::int64_t shard)> before_swap{};
+  std::string scratch = ".";  ///< for a temporary copy of `event-keys`
+  /// Keys of event streams that must stay shredded, beside those that the cluster and the restored
+  /// keyspace know of.
+  std::set<std::string> shredded_keys{};
 };
 
 /// Makes `name` a keyspace that holds what `from` held, and compares. Returns a line for the
@@ -38,6 +43,10 @@ struct RestoreSpec {
 Result<std::string> RestoreKeyspace(const RestoreSpec& spec, AdminSession& session,
                                     OpenBackup& backup, const BackedUpKeyspace& from,
                                     const std::string& name);
+
+/// The errors with which RestoreKeyspace would refuse to begin. Changes nothing.
+Status CheckKeyspaceRestore(const RestoreSpec& spec, AdminSession& session, OpenBackup& backup,
+                            const BackedUpKeyspace& from, const std::string& name);
 
 /// RestoreKeyspace, or only the bucket or table that `spec` names. `name` is then the new name of
 /// that; "": the one that it had.

@@ -1,6 +1,5 @@
 #include "backup/restore_journal.h"
 
-#include <algorithm>
 #include <string>
 #include <string_view>
 #include <utility>
@@ -26,20 +25,18 @@ Result<RestoreJournal> ReadRestoreJournal(const ClusterChoice& cluster) {
   const auto number = [&stored](std::string_view name) {
     return static_cast<std::uint64_t>(stored[name].Int());
   };
-  RestoreJournal journal{.run = run,
-                         .plan = number("plan"),
-                         .times = {number("limit_ms"), number("ranges_ms")},
-                         .begun_s = stored["begun_s"].Int(),
-                         .stage = std::min(static_cast<Stage>(number("stage")), Stage::kFinished),
-                         .steps_done = number("done"),
-                         .staged_shard = stored["staged"].Int(),
-                         .filling = stored["filling"].Bool(),
-                         .sound = stored["sound"].Bool(),
-                         .authentication = (*response)["authentication"].Bool()};
-  // A command that has enabled authentication by restoring the users can write no more.
-  if (journal.stage == Stage::kUsers && journal.authentication && !stored["auth"].Bool())
-    journal.stage = Stage::kFinished;
-  return journal;
+  const bool finished = number("stage") >= std::to_underlying(Stage::kFinished);
+  const Stage unfinished = number("stage") == 0 ? Stage::kKeyspaces : Stage::kViewsAndSettings;
+  return RestoreJournal{.run = run,
+                        .plan = number("plan"),
+                        .times = {number("limit_ms"), number("ranges_ms")},
+                        .begun_s = stored["begun_s"].Int(),
+                        .stage = finished ? Stage::kFinished : unfinished,
+                        .steps_done = number("done"),
+                        .staged_shard = stored["staged"].Int(),
+                        .filling = stored["filling"].Bool(),
+                        .sound = stored["sound"].Bool(),
+                        .has_users = finished || stored["users"].Bool()};
 }
 
 Status WriteRestoreJournal(const ClusterChoice& cluster, const RestoreJournal& journal) {
@@ -54,7 +51,7 @@ Status WriteRestoreJournal(const ClusterChoice& cluster, const RestoreJournal& j
       .Set("staged", journal.staged_shard)
       .Set("filling", journal.filling)
       .Set("sound", journal.sound)
-      .Set("auth", journal.authentication);
+      .Set("users", journal.has_users);
   Json body = Json::Object();
   body.Set("progress", std::to_string(journal.run) + " " + stored.ToText());
   COT_TRY(AskCluster(cluster,

@@ -11,8 +11,8 @@ namespace coterie::cli {
 
 /// How far a restore of the whole cluster is. The cluster stores that of the last one.
 struct RestoreJournal {
-  /// What is to be done next. The numbers are stored.
-  enum class Stage : std::uint8_t { kKeyspaces, kViewsAndSettings, kUsers, kFinished };
+  /// What is to be done next. The numbers are stored; earlier releases restored users at 2.
+  enum class Stage : std::uint8_t { kKeyspaces = 0, kViewsAndSettings = 1, kFinished = 3 };
 
   std::uint64_t run = 0;   ///< the cluster refuses a journal with a lower one: kBeingRestored
   std::uint64_t plan = 0;  ///< 0: there has been no restore
@@ -23,12 +23,11 @@ struct RestoreJournal {
   /// A shard of the hidden keyspace of the next step, once that is full. If the keyspace of that
   /// step has this shard, the swap has happened.
   std::int64_t staged_shard = 0;
-  bool filling = false;  ///< the next step's stream keyspace may be half restored
-  bool sound = true;     ///< no salvaged database has had a fault
+  bool filling = false;    ///< the next step's stream keyspace may be half restored
+  bool sound = true;       ///< no salvaged database has had a fault
+  bool has_users = false;  ///< every node has the restored users, who precede the keyspaces
 
-  // Of the cluster when the journal was read.
-  bool authentication = false;
-  bool supported = true;  ///< otherwise writing does nothing
+  bool supported = true;  ///< by the cluster; otherwise writing does nothing
 };
 
 // Both block. Errors: as AskCluster.

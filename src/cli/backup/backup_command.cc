@@ -180,6 +180,10 @@ int Archive(const BackupOptions& options) {
   if (!backups) return Complain(backups.error());
   const auto backup = Opened(*backups, options);
   if (!backup) return Complain(backup.error());
+  const Result<std::vector<NodeView>> nodes = FindNodesWithRetry(options.cluster, 2s);
+  if (!nodes) return Complain(nodes.error());
+  const Status encrypted = CheckBackupKey(*nodes, backups->key);
+  if (!encrypted) return Complain(encrypted.error());
   const BackupCopy copy{.session = *backups->session, .cluster = options.cluster};
   BackupArchive archive(copy, **backup);
   const Status added = archive.Add(options.keyspaces);

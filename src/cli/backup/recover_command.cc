@@ -113,6 +113,7 @@ Result<std::vector<std::string>> RecoverInto(const RecoverOptions& options) {
                 "Every keyspace is available, so no recovery is needed. Use `coterie backup "
                 "create`, which loses nothing.");
   }
+  COT_TRY(CheckBackupKey(nodes, key));
   COT_ASSIGN(const auto session, AdminSession::Open());
   BackupPlaces places(session->world());
   COT_ASSIGN(const std::vector<std::string> there, places.List(options.dir));
@@ -136,7 +137,6 @@ Result<std::vector<std::string>> RecoverInto(const RecoverOptions& options) {
   }
   const std::string told = Describe(plans, silent, refusing);
   fmt::print("{}", told);
-  WarnOfPlainBackup(nodes, key);
   COT_TRY(Confirm(options));
   Random& random = session->world().random();
   BackupManifest begun{.id = random.Next() | 1,
@@ -146,6 +146,7 @@ Result<std::vector<std::string>> RecoverInto(const RecoverOptions& options) {
                        .note = told,
                        .keyspaces = {}};
   if (!key.secret.empty()) begun.salt = fmt::format("{:016x}{:016x}", random.Next(), random.Next());
+  begun.authentication = !refusing.empty() || HasAuthentication(options.cluster).value_or(true);
   OpenBackup backup(places, options.dir, key, std::move(begun));
   const std::vector<std::string> incomplete = SaveKeyspaces(*session, options, plans, backup);
   // What keyspaces held is saved by now: that must not be lost for the rest.

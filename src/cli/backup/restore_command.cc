@@ -20,6 +20,7 @@
 #include "backup/files.h"
 #include "backup/past.h"
 #include "backup/restore.h"
+#include "backup/restore_access.h"
 #include "backup/sql_repair.h"
 #include "cli/common/cluster_command.h"
 #include "cli/common/exit_code.h"
@@ -31,25 +32,35 @@
 namespace coterie::cli {
 namespace {
 
-/// What is not in keyspaces. Users come last: from then on this command may have to be one.
-Status RestoreCluster(const BackupOptions& options, const BackupManifest& manifest) {
-  std::FILE* const out = options.format == OutputFormat::kText ? stdout : stderr;
-  const auto note_archived = [](const Json& saved, std::string_view what) {
-    if (saved["archived"].IsNull()) return;
-    fmt::print(stderr,
-               "Note: the archive has newer {}, which a restore of the whole cluster uses.\n",
-               what);
-  };
-  if (options.settings || options.everything) {
-    note_archived(manifest.settings, "settings");
-    COT_ASSIGN(const std::string told, RestoreSettings(options.cluster, manifest));
-    fmt::print(out, "{}", told);
-  }
+std::FILE* ProgressStream(const BackupOptions& options) {
+  return options.format == OutputFormat::kText ? stdout : stderr;
+}
+
+void NoteArchived(const Json& saved, std::string_view what) {
+  if (saved["archived"].IsNull()) return;
+  fmt::print(stderr, "Note: the archive has newer {}, which a restore of the whole cluster uses.\n",
+             what);
+}
+
+/// What protects the data comes before any of it.
+Status RestoreAccess(const BackupOptions& options, const BackupManifest& manifest,
+                     const std::vector<const BackedUpKeyspace*>& keyspaces) {
+  AccessRestore access{.cluster = options.cluster,
+                       .manifest = manifest,
+                       .keyspaces = keyspaces,
+                       .uses_archive = !options.at.empty(),
+                       .replace = options.replace};
   if (options.users || options.everything) {
-    note_archived(manifest.users, "users");
-    COT_ASSIGN(const std::string told, RestoreUsers(options.cluster, manifest));
-    fmt::print(out, "{}", told);
+    if (manifest.users.IsNull()) return Fail(ErrorCode::kNotFound, "The backup has no users.");
+    access.users = &manifest.users;
   }
+  COT_TRY(CheckAccessRestore(access));
+  if (options.settings || options.everything)
+    COT_TRY(RestoreRevocations(options.cluster, manifest));
+  if (access.users == nullptr) return Ok();
+  NoteArchived(manifest.users, "users");
+  COT_ASSIGN(const std::string told, RestoreUsers(access));
+  fmt::print(ProgressStream(options), "{}", told);
   return Ok();
 }
 
@@ -189,7 +200,8 @@ Result<RestoreSpec> RestoreSpecOf(const BackupOptions& options, BackgroundPause&
                      .table = options.table,
                      .skip_foreign_keys = options.skip_foreign_keys,
                      .ignore_placement = options.ignore_placement,
-                     .stage_anywhere = options.stage_anywhere};
+                     .stage_anywhere = options.stage_anywhere,
+                     .scratch = options.scratch};
 }
 
 /// Returns the names of what it has restored. Clears `sound` if a salvaged database has a fault.
@@ -202,6 +214,7 @@ Result<Json> RestoreData(const BackupOptions& options, AdminSession& session, Op
   // It lasts until all keyspaces are back, since a saga or a view in one writes to others.
   BackgroundPause background(options.cluster);
   COT_ASSIGN(const RestoreSpec spec, RestoreSpecOf(options, background));
+  COT_TRY(RestoreAccess(options, backup.manifest, keyspaces));
   const std::string selected = options.bucket + options.table;
   Json restored = Json::Array();
   std::vector<std::string> by_range;
@@ -243,10 +256,13 @@ Result<ClusterRestoreReport> RestoreParts(const BackupOptions& options, AdminSes
                                           OpenBackup& backup) {
   ClusterRestoreReport report;
   COT_ASSIGN(report.restored, RestoreData(options, session, backup, report.sound));
-  Status rest = RestoreCluster(options, backup.manifest);
-  if (rest) return report;
-  if (!report.restored.items().empty()) rest.error().outcome = Outcome::kUnknown;
-  return std::unexpected(rest.error());
+  if (!options.settings && !options.everything) return report;
+  NoteArchived(backup.manifest.settings, "settings");
+  Result<std::string> told = RestoreSettings(options.cluster, backup.manifest);
+  if (!told && !report.restored.items().empty()) told.error().outcome = Outcome::kUnknown;
+  if (!told) return std::unexpected(told.error());
+  fmt::print(ProgressStream(options), "{}", *told);
+  return report;
 }
 
 Result<ClusterRestoreReport> RestoreEverything(const BackupOptions& options, AdminSession& session,
@@ -262,7 +278,7 @@ Result<ClusterRestoreReport> RestoreEverything(const BackupOptions& options, Adm
                               .scratch = options.scratch,
                               .keep_revisions = options.keep_revisions,
                               .dry_run = options.dry_run,
-                              .out = options.format == OutputFormat::kText ? stdout : stderr});
+                              .out = ProgressStream(options)});
 }
 
 /// Replaces the directory by that of the backup in it which --latest means.
@@ -341,13 +357,14 @@ void TakeRestoreOptions(Command& c, BackupOptions& o) {
   c.AddFlag("--stage-anywhere", o.stage_anywhere,
             "let the bytes of confined buckets pass through other data centers during the restore");
   c.AddFlag("--replace", o.replace,
-            "replace a keyspace of the same name once its restore has succeeded");
+            "replace a keyspace of the same name once its restore has succeeded, and users that "
+            "conflict with restored ones");
   c.AddFlag("--users", o.users,
             "restore the users, roles and grants that do not exist in the cluster");
   c.AddFlag("--settings", o.settings,
             "restore run-time settings, quotas, certificate revocations and backup schedules");
   c.AddFlag("--everything", o.everything,
-            "restore all keyspaces, settings and users, to the end of the archive; resumes an "
+            "restore users, all keyspaces and settings, to the end of the archive; resumes an "
             "interrupted restore");
   c.AddFlag("--no-archive", o.no_archive, "with --everything, restore only the backup");
   c.AddFlag("--keep-revisions", o.keep_revisions,

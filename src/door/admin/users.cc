@@ -9,12 +9,16 @@
 #include "access/public_role.h"
 #include "access/restore.h"
 #include "base/feature.h"
+#include "base/text.h"
 #include "door/admin/call.h"
 #include "door/admin/cluster_json.h"
 #include "door/admin/logins.h"
 #include "door/admin/table_grants.h"
 #include "node/access/access_key.h"
+#include "node/control/operator_control.h"
+#include "node/control/removed_accounts.h"
 #include "node/control/users_codec.h"
+#include "node/node.h"
 #include "security/base64.h"
 #include "sql/catalog/privileges.h"
 
@@ -34,6 +38,8 @@ constexpr std::int64_t kTokenMax = 366 * 86'400;
 /// A restore sends all users in one request, in base64.
 constexpr std::size_t kUsersBodyBytesMax = 4 * access::kBytesMax;
 constexpr std::size_t kSecretBytes = 32;
+/// Of the token with which a restore goes on, which only that command's memory has.
+constexpr Duration kRestoreTokenLife = std::chrono::days(7);
 constexpr std::int64_t kUserLimitMax = 100'000'000;
 
 std::string Get(const Texts& texts, std::string_view name, std::string_view otherwise = "") {
@@ -137,7 +143,7 @@ Result<Edit> EditOf(const Texts& texts) {
   return Bad(
       "'do' is add_user, remove_user, set_password, set_limits, grant, revoke, add_role, "
       "remove_role, "
-      "grant_role, revoke_role, enable, disable, copy or restore.");
+      "grant_role, revoke_role, enable, disable, copy, check_restore or restore.");
 }
 
 json::Value ExternalAccountJson(const access::User& user) {
@@ -161,8 +167,18 @@ runtime::Task<Status> RequireUserLimits(Call* call) {
                  "Users' limits need format version 11. Upgrade all nodes first.");
 }
 
-/// All users and roles, for a backup.
-net::HttpResponse CopyUsers(const Users& users, bool passwords) {
+bool IsRemovalDate(const node::SettingName& setting) {
+  return node::IsRemovalMark(setting) || setting == node::SettingName{"", node::kMergedRemovalMark};
+}
+
+/// All users and roles, for a backup. `removals` has a line "DATE:MARK" for each removed account.
+net::HttpResponse CopyUsers(Call* call, bool passwords) {
+  const Users& users = call->parts.access->users();
+  std::string removals;
+  const node::PolicyPtr policy = call->node.operators().policy();
+  for (const auto& [setting, date] : policy->settings) {
+    if (IsRemovalDate(setting)) removals += fmt::format("{}:{}\n", date, setting.name);
+  }
   Users saved = access::CopyFor(users, passwords);
   if (passwords) node::ExportAccessKeys(users, saved);
   control::Users copy;
@@ -170,21 +186,12 @@ net::HttpResponse CopyUsers(const Users& users, bool passwords) {
   return JsonReply({{"users", users.users.size()},
                     {"roles", users.roles.size()},
                     {"passwords", passwords},
+                    {"removals", removals},
                     {"copy", security::ToBase64(copy.SerializeAsString())}});
 }
 
-/// `copy` is from CopyUsers.
-AsyncResponse RestoreUsers(Call* call, std::string copy) {
-  const auto bytes = security::FromBase64(copy);
-  control::Users message;
-  if (!bytes || !message.ParseFromString(*bytes)) {
-    co_return Bad("'copy' is what a backup has of users.");
-  }
-  const Users from = node::FromProto(message);
-  const std::string secret = security::RandomBytes(kSecretBytes);
-  const bool has_keys = std::ranges::any_of(
-      from.users, [](const auto& one) { return !one.second.access_key_mask.empty(); });
-  const bool keeps_keys = has_keys && co_await AwaitUserFeature(call, Feature::kRestoredAccessKeys);
+runtime::Task<Status> RequireFeaturesOf(Call* call, const Users* saved) {
+  const Users& from = *saved;
   const bool has_limits = std::ranges::any_of(from.users, [](const auto& one) {
     return one.second.connections_max != 0 || one.second.requests_per_second != 0;
   });
@@ -200,21 +207,95 @@ AsyncResponse RestoreUsers(Call* call, std::string copy) {
   for (const auto& provider : from.oidc) {
     COT_CO_TRY(co_await AwaitProviderFeature(call, provider.first, &provider.second));
   }
+  co_return Ok();
+}
+
+/// Refuses the providers' tokens that were issued until now. `removals`, from CopyUsers, covers
+/// the tokens without a date.
+runtime::Task<Status> EndEarlierTokens(Call* call, std::string removals) {
+  std::map<std::string, std::int64_t> marks;
+  for (std::string_view rest = removals; !rest.empty();) {
+    std::string_view line = text::Cut(rest, '\n');
+    const std::int64_t date_s = node::ParseRemovalDate(text::Cut(line, ':'));
+    if (IsRemovalDate({"", std::string(line)})) marks[std::string(line)] = date_s;
+  }
+  marks[node::kRestoredAccountsMark] = call->parts.access->DateSeconds();
+  for (const auto& [mark, date_s] : marks) {
+    if (node::RemovalDate(*call->node.operators().policy(), mark) >= date_s) continue;
+    const node::SettingName setting{"", mark};
+    const Instant deadline = call->Now() + call->node.config().request_timeout;
+    COT_CO_TRY(co_await call->node.operators().Set(setting, std::to_string(date_s), deadline));
+  }
+  // Tokens are dated in seconds, and one that is issued after the response must be accepted.
+  co_await runtime::Sleep(call->node.world().executor(), 1s);
+  call->deadline = call->Now() + call->node.config().request_timeout;
+  co_return Ok();
+}
+
+access::RestoreOptions RestoreOptionsOf(const Call& call, const Texts& texts) {
+  access::RestoreOptions options{.everything = Get(texts, "everything") == "yes",
+                                 .replace = Get(texts, "replace") == "yes",
+                                 .same_cluster = Get(texts, "same_cluster") == "yes",
+                                 .caller = call.user ? call.user->user : ""};
+  const std::string keyspaces = Get(texts, "keyspaces");
+  for (std::string_view rest = keyspaces; !rest.empty();)
+    options.keyspaces.emplace(text::Cut(rest, '\n'));
+  return options;
+}
+
+json::Object RestoredJson(const access::Restored& done) {
+  return {{"users", json::ArrayOf(done.users)},
+          {"roles", json::ArrayOf(done.roles)},
+          {"kept", json::ArrayOf(done.kept)},
+          {"replaced", json::ArrayOf(done.replaced)},
+          {"removed", json::ArrayOf(done.removed)},
+          {"withheld", json::ArrayOf(done.withheld)},
+          {"skipped_access_keys", json::ArrayOf(done.skipped_access_keys)},
+          {"enabled", done.enabled}};
+}
+
+/// "copy" and "removals" are from CopyUsers. With `check`, it changes nothing.
+AsyncResponse RestoreUsers(Call* call, Texts texts, bool check) {
+  const auto bytes = security::FromBase64(Get(texts, "copy"));
+  control::Users message;
+  if (!bytes || !message.ParseFromString(*bytes)) {
+    co_return Bad("'copy' is what a backup has of users.");
+  }
+  const Users from = node::FromProto(message);
+  const std::string secret = security::RandomBytes(kSecretBytes);
+  const bool has_keys = std::ranges::any_of(
+      from.users, [](const auto& one) { return !one.second.access_key_mask.empty(); });
+  const bool keeps_keys = has_keys && co_await AwaitUserFeature(call, Feature::kRestoredAccessKeys);
+  COT_CO_TRY(co_await RequireFeaturesOf(call, &from));
+  const access::RestoreOptions options = RestoreOptionsOf(*call, texts);
+  node::AccessControl& control = *call->parts.access;
   access::Restored done;
-  std::vector<std::string> with_keys;
-  const auto restore = [&](Users& users) {
-    done = access::Restore(users, from, secret);
-    if (keeps_keys) with_keys = node::ImportAccessKeys(from, done.users, users);
-    return access::Refusal::kNone;
+  const auto try_out = [&](Users& users) -> Status {
+    Users trial = users;
+    COT_ASSIGN(done, access::Restore(trial, from, secret, options));
+    return Ok();
   };
-  COT_CO_TRY(co_await ApplyEdit(call, restore));
-  co_return JsonReply({{"users", json::ArrayOf(done.users)},
-                       {"roles", json::ArrayOf(done.roles)},
-                       {"kept", json::ArrayOf(done.kept)},
-                       {"withheld", json::ArrayOf(done.withheld)},
-                       {"access_keys", json::ArrayOf(with_keys)},
-                       {"skipped_access_keys", json::ArrayOf(done.skipped_access_keys)},
-                       {"enabled", done.enabled}});
+  COT_CO_TRY(co_await control.TryChange(try_out, call->deadline));
+  if (check) co_return JsonReply(RestoredJson(done));
+  const bool ends_tokens = !from.oidc.empty() && !options.same_cluster;
+  if (ends_tokens) COT_CO_TRY(co_await EndEarlierTokens(call, Get(texts, "removals")));
+  std::vector<std::string> with_keys;
+  const auto restore = [&](Users& users) -> Status {
+    COT_ASSIGN(done, access::Restore(users, from, secret, options));
+    if (keeps_keys) with_keys = node::ImportAccessKeys(from, done.with_saved_keys, users);
+    return Ok();
+  };
+  COT_CO_TRY(co_await control.TryChange(restore, call->deadline));
+  json::Object reply = RestoredJson(done);
+  reply.Add("access_keys", json::ArrayOf(with_keys));
+  const access::User* const caller = control.users().Find(options.caller);
+  if (done.administrator.empty() && ends_tokens && caller != nullptr && caller->is_external())
+    done.administrator = options.caller;
+  if (const access::User* const user = control.users().Find(done.administrator)) {
+    const node::Identity identity{done.administrator, user->since};
+    reply.Add("token", control.MakeToken(identity, kRestoreTokenLife));
+  }
+  co_return JsonReply(reply);
 }
 
 }  // namespace
@@ -267,9 +348,10 @@ AsyncResponse ChangeUsers(Call* call) {
   COT_CO_ASSIGN(const Texts texts, ParseTexts(call->request.body, kUsersBodyBytesMax));
   const std::string what = Get(texts, "do");
   if (what == "copy") {
-    co_return CopyUsers(call->parts.access->users(), Get(texts, "passwords") == "yes");
+    co_return CopyUsers(call, Get(texts, "passwords") == "yes");
   }
-  if (what == "restore") co_return co_await RestoreUsers(call, Get(texts, "copy"));
+  if (what == "restore" || what == "check_restore")
+    co_return co_await RestoreUsers(call, texts, /*check=*/what != "restore");
   COT_CO_ASSIGN(Edit edit, EditOf(texts));
   if (what == "set_limits") COT_CO_TRY(co_await RequireUserLimits(call));
   COT_CO_TRY(co_await ApplyEdit(call, std::move(edit)));

@@ -145,6 +145,17 @@ TEST_F(OidcLoginsTest, ANewerTokenLogsInWithoutAMajorityAndIsRecordedLater) {
   EXPECT_EQ(stored(), 3);
 }
 
+TEST_F(OidcLoginsTest, ARestoreEndsTheEarlierTokensOfAllAccounts) {
+  auto policy = std::make_shared<Policy>();
+  control().oidc().SetPolicySource([policy] { return policy; });
+  issued_s_ = 5;
+  ASSERT_TRUE(LogIn(Token(key_)));
+  policy->settings[{"", kRestoredAccountsMark}] = "5";
+  EXPECT_FALSE(LogIn(Token(key_)));
+  issued_s_ = 6;
+  EXPECT_TRUE(LogIn(Token(key_)));
+}
+
 TEST_F(OidcLoginsTest, ARemovalOutlastsItsOwnMark) {
   auto policy = std::make_shared<Policy>();
   control().oidc().SetPolicySource([policy] { return policy; });

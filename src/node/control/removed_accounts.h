@@ -27,6 +27,9 @@ inline constexpr std::size_t kRemovalMarksMax = 256;
 // No tunable has a name with a space in it.
 inline constexpr char kRemovalMarkPrefix[] = "removed account ";
 inline constexpr char kMergedRemovalMark[] = "removed accounts";
+/// The date up to which all tokens are refused. A restore sets it, since its backup cannot know of
+/// later removals and logouts.
+inline constexpr char kRestoredAccountsMark[] = "restored accounts";
 
 /// It has a digest, because an issuer and a subject can exceed kSettingBytesMax.
 inline std::string RemovalMarkOf(const std::string& issuer, const std::string& subject) {

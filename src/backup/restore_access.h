@@ -1,0 +1,34 @@
+#pragma once
+
+#include <string>
+#include <vector>
+
+#include "backup/manifest.h"
+#include "base/status.h"
+#include "client/cluster_nodes.h"
+
+// The first step of a restore, after which the cluster protects the data as its source did.
+// Everything here blocks.
+namespace coterie::cli {
+
+struct AccessRestore {
+  const ClusterChoice& cluster;
+  const BackupManifest& manifest;
+  const Json* users = nullptr;  ///< the manifest's, or their archived state; null: not restored
+  std::vector<const BackedUpKeyspace*> keyspaces{};  ///< those of which any data is restored
+  bool uses_archive = false;
+  // As in access::RestoreOptions.
+  bool everything = false;
+  bool replace = false;
+};
+
+/// Changes nothing. Returns whether RestoreUsers would change the access of the cluster's present
+/// clients. Errors: kInvalidArgument if the data would be less protected than it was, or if the
+/// users cannot be restored; those of AskCluster.
+Result<bool> CheckAccessRestore(const AccessRestore& restore);
+
+/// Returns once every node enforces the restored users, with lines for the operator. If that ends
+/// this process's login, it continues as an administrator. Requires: `restore.users`.
+Result<std::string> RestoreUsers(const AccessRestore& restore);
+
+}  // namespace coterie::cli
