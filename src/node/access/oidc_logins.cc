@@ -111,7 +111,11 @@ Status OidcLogins::CheckNotRemoved(const access::Users& users,
                       "claim 'iat'."
                     : "The token was issued before its user was removed. Get a new token.");
   }
-  // Undated tokens are exempt, or their provider could never have a new user again.
+  // Undated tokens are exempt from the rest, or their provider could never be used again.
+  if (claims.issued_s != 0 && claims.issued_s <= RemovalDate(*policy, kRestoredAccountsMark)) {
+    return Fail(ErrorCode::kPermissionDenied,
+                "The token was issued before this cluster was restored. Get a new token.");
+  }
   if (claims.issued_s != 0 && users.Find(claims.user) == nullptr &&
       claims.issued_s <= RemovalDate(*policy, kMergedRemovalMark)) {
     return Fail(ErrorCode::kPermissionDenied,
