@@ -183,3 +183,4 @@ COT_FEATURE(kSqlSettingNames, 12)  // roles, databases and functions store the n
 COT_FEATURE(kKafka44Settings, 12)  // the topic settings that Kafka 4.4 added
 COT_FEATURE(kWidenedRights, 13)  // users and roles record when they last gained a right
 COT_FEATURE(kErasableEventKeys, 13)  // a backup erases shredded event keys from earlier ones
+COT_FEATURE(kWorldReadableBuckets, 13)  // every node clears Bucket.world_readable
