@@ -27,7 +27,6 @@ struct FsOptions {
   bool deep = false;
   std::string redundancy;
   std::string quota;
-  std::string permissions;
   std::string confine_to;
   std::string leaders_in;
   std::string source_endpoint;
@@ -123,10 +122,6 @@ Status ExplainBucket(const FsOptions& options, const ObjectStore& store) {
     const std::string text = xml.Text(name);
     return text.empty() ? Json() : Json(text);
   };
-  std::string rules;
-  for (const char* const name : {"Permissions", "Warning"}) {
-    if (!xml.Text(name).empty()) rules += fmt::format("\n{:<13}{}", name, xml.Text(name));
-  }
   return options.Print(
       Json::Object()
           .Set("bucket", bucket)
@@ -134,8 +129,6 @@ Status ExplainBucket(const FsOptions& options, const ObjectStore& store) {
           .Set("redundancy", redundancy)
           .Set("can_lose", replicas == 0 ? Json() : Json(static_cast<std::int64_t>(survives)))
           .Set("quota_bytes", quota)
-          .Set("permissions", text_or_null("Permissions"))
-          .Set("warning", text_or_null("Warning"))
           .Set("confined_to", text_or_null("ConfinedTo"))
           .Set("leaders_in", text_or_null("LeadersIn")),
       fmt::format(
@@ -147,8 +140,7 @@ Status ExplainBucket(const FsOptions& options, const ObjectStore& store) {
           bucket, layout,
           layout == "tree" ? "directories with atomic rename and append" : "keys as in S3",
           redundancy, width, static_cast<double>(width) / static_cast<double>(width - parity),
-          failures, quota == 0 ? "none" : node::BytesText(quota),
-          BucketPlacementText(xml) + rules));
+          failures, quota == 0 ? "none" : node::BytesText(quota), BucketPlacementText(xml)));
 }
 
 Status StatFile(const FsOptions& options, const ObjectStore& store) {
@@ -181,8 +173,6 @@ Status ConfigureBucket(const FsOptions& options, const ObjectStore& store) {
   if (!kCreate) ask.query["coterie-options"];
   if (!options.redundancy.empty())
     ask.headers.emplace_back("x-amz-coterie-redundancy", text::PercentEncode(options.redundancy));
-  if (!options.permissions.empty())
-    ask.headers.emplace_back("x-amz-coterie-permissions", text::PercentEncode(options.permissions));
   if (!options.quota.empty()) {
     COT_ASSIGN(const std::uint64_t bytes, node::ParseBytes(options.quota));
     ask.headers.emplace_back("x-amz-coterie-quota", std::to_string(bytes));
@@ -194,12 +184,7 @@ Status ConfigureBucket(const FsOptions& options, const ObjectStore& store) {
     if (!names->empty()) ask.headers.emplace_back(header, *names);
   }
   COT_TRY(store.Send(ask));
-  // An older node ignores these headers.
-  if (options.permissions == "enforced") {
-    COT_ASSIGN(const std::string xml, store.OptionsOf(ask.object));
-    if (S3Document(xml).Text("Permissions") != options.permissions)
-      return Fail(ErrorCode::kUnimplemented, "Permissions are not enforced. Upgrade all nodes.");
-  }
+  // An older node ignores this header.
   if (!options.confine_to.empty() && options.confine_to != keyspace::kNoDataCenter) {
     COT_ASSIGN(const std::string xml, store.OptionsOf(ask.object));
     if (S3Document(xml).Text("ConfinedTo").empty()) {
@@ -384,9 +369,6 @@ void AddFiles(Command& app, Run& run) {
                    "for all objects: replicas-1 to replicas-5, xor-2-1, rs-3-2 or rs-6-3");
     one->AddOption("--quota", options->quota, "size at which writes are refused; 0: none")
         ->TypeName("BYTES");
-    one->AddOption("--permissions", options->permissions,
-                   "whether a tree bucket's HDFS permissions are enforced or only stored")
-        ->TypeName("MODE");
     one->AddOption("--leaders-in", options->leaders_in,
                    "prefer this data center for the leaders of the bucket's metadata; none: any")
         ->TypeName("NAME");

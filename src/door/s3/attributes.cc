@@ -124,6 +124,7 @@ FileResult<Write> ReadWrite(const Request& request) {
   if (request.form) return write;  // its headers are not signed
   const auto offset = request.http.Header("x-amz-write-offset-bytes");
   write.append = offset.has_value();
+  write.path.needs.appends = write.append;
   write.condition = [&request, offset](const Object* current) -> FileStatus {
     if (offset && text::ParseUnsigned(*offset) != (current ? current->size() : 0))
       return Refuse({"InvalidWriteOffset"}, "The offset is not the current size of the object.");

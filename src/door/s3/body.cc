@@ -11,8 +11,6 @@ namespace {
 /// The text as it grows, the parser's copy, and a response that repeats it.
 constexpr std::size_t kDocumentCopies = 4;
 constexpr std::size_t kXmlNodeBytes = 128;
-/// S3 has these algorithms too.
-constexpr std::string_view kUnverifiedAlgorithms[] = {"xxhash3", "xxhash64", "xxhash128"};
 
 /// The algorithm and value of each checksum header. The value of one in the trailer is "".
 std::vector<std::pair<std::string, std::string>> StatedChecksums(const Request& request) {
@@ -47,18 +45,10 @@ FileResult<RequestBody> RequestBody::Open(Request& request, bool with_checksum) 
       return Refuse({"InvalidDigest"}, "The Content-MD5 header is not valid.");
     body.stated_["md5"] = *md5;
   }
-  bool warned = false;
   for (const auto& [algorithm, value] : StatedChecksums(request)) {
     const bool stored = std::ranges::count(kChecksumAlgorithms, algorithm) > 0;
-    const bool verified = stored || std::ranges::count(kVerifiedAlgorithms, algorithm) > 0;
-    if (!verified && std::ranges::count(kUnverifiedAlgorithms, algorithm) == 0)
+    if (!stored && std::ranges::count(kVerifiedAlgorithms, algorithm) == 0)
       return Refuse(kNotImplemented, "The checksum " + algorithm + " is not supported here.");
-    if (!verified || (!stored && !with_checksum)) {
-      if (!std::exchange(warned, true))
-        request.http.Add("x-amz-coterie-warning",
-                         "The checksum " + algorithm + " is not verified.");
-      continue;
-    }
     if (!with_checksum) continue;
     if (stored) body.checksum_algorithm = algorithm;
     const auto [known, is_new] = body.stated_.emplace(algorithm, value);

@@ -1,7 +1,6 @@
-#include "access/membership.h"
-#include "access/public_role.h"
 #include "base/user_text.h"
 #include "door/s3/body.h"
+#include "door/s3/denials.h"
 #include "door/s3/documents.h"
 #include "door/s3/encryption.h"
 #include "door/s3/operations.h"
@@ -11,7 +10,6 @@
 #include "model/files/redundancy.h"
 #include "service/files/bucket_placement.h"
 #include "service/files/buckets.h"
-#include "service/files/permissions.h"
 
 namespace coterie::door::s3 {
 namespace {
@@ -35,31 +33,6 @@ FileStatus ApplyOptions(const Request& request, Bucket& bucket) {
   return {};
 }
 
-FileStatus ApplyPermissionsOption(const Request& request, bool is_tree, Bucket& bucket) {
-  const auto text = request.http.Header("x-amz-coterie-permissions");
-  if (!text) return {};
-  if (!is_tree || (*text != "enforced" && *text != "stored"))
-    return Refuse(kInvalidArgument, "Permissions need a tree bucket, and are enforced or stored.");
-  bucket.set_enforces_permissions(*text == "enforced");
-  if (!bucket.enforces_permissions()) return {};
-  return request.service->Require(Feature::kFilePermissions, "Enforcing permissions");
-}
-
-/// A warning of the first principal that does not exist; "": all do. It may be created later.
-std::string UnknownPrincipalWarning(const Bucket& bucket, const access::Users& users) {
-  constexpr std::size_t kShownBytes = 256;
-  for (const PolicyStatement& statement : bucket.policy()) {
-    for (const std::string& name : statement.users()) {
-      if (name == "*" || name == access::kPublicRole || access::FindPrincipal(users, name) ||
-          (statement.deny() && name == kClusterAccount))
-        continue;
-      return fmt::format("The principal '{}' in the policy of bucket '{}' is not a user or a role.",
-                         text::PercentEncode(name.substr(0, kShownBytes)), bucket.name());
-    }
-  }
-  return "";
-}
-
 /// An older node would ignore these parts of a policy, and so allow more.
 FileStatus RequirePolicyFeatures(const Request& request, const Bucket& bucket) {
   const auto has_variable = [](std::string_view text) { return text.contains(kUserNameMark); };
@@ -74,13 +47,9 @@ FileStatus RequirePolicyFeatures(const Request& request, const Bucket& bucket) {
   return {};
 }
 
-constexpr char kRulesWithoutEffect[] =
-    "Policies and permissions have no effect until authentication is enabled.";
-
 FileStatus AlterOptions(const Request& request, Bucket& bucket) {
   const std::string confined_to = ConfinedToText(bucket);
   COT_TRY(ApplyOptions(request, bucket));
-  COT_TRY(ApplyPermissionsOption(request, !bucket.root().empty(), bucket));
   if (ConfinedToText(bucket) != confined_to) {
     return Refuse(kInvalidArgument,
                   "A bucket's confinement cannot be changed. Copy the objects to a new bucket.");
@@ -164,11 +133,6 @@ AsyncReply OnCreateBucket(Request* request) {
   const std::string layout = request->Header("x-amz-coterie-layout");
   if (!layout.empty() && layout != "flat" && layout != "tree")
     co_return Refuse(kInvalidArgument, "The layout must be flat or tree.");
-  COT_CO_TRY(ApplyPermissionsOption(*request, layout == "tree", bucket));
-  if (bucket.enforces_permissions()) {
-    bucket.mutable_root_attributes()->set_owner(bucket.owner());
-    bucket.mutable_root_attributes()->set_permission(kNewDirectoryPermission);
-  }
   if (user_text::Lowercase(request->Header("x-amz-bucket-object-lock-enabled")) == "true") {
     if (layout != "tree") bucket.set_versioning(Bucket::ENABLED);
     COT_CO_TRY(EnableLock(*request, bucket));
@@ -209,18 +173,13 @@ AsyncReply OnGetBucketOptions(Request* request) {
         Element("ConfinedTo", ConfinedToText(bucket)) + Flag("ChunksSurviveDataCenter", survives);
   }
   if (!bucket.leaders_in().empty()) placement += Element("LeadersIn", bucket.leaders_in());
-  std::string rules;
-  if (!bucket.root().empty())
-    rules = Element("Permissions", bucket.enforces_permissions() ? "enforced" : "stored");
-  if (!request->caller.access.on() && (bucket.enforces_permissions() || !bucket.policy().empty()))
-    rules += Element("Warning", kRulesWithoutEffect);
   co_return Reply{Document(
       "BucketOptions", Element("Layout", bucket.root().empty() ? "flat" : "tree") +
                            Element("Redundancy", ToText(bucket.redundancy())) +
                            Element("DataFragments", bucket.redundancy().data()) +
                            Element("ParityFragments", bucket.redundancy().parity()) +
                            Element("MetadataReplicas", CountMetadataReplicas(*request->service)) +
-                           Element("Quota", bucket.bytes_max()) + placement + rules)};
+                           Element("Quota", bucket.bytes_max()) + placement)};
 }
 
 AsyncReply OnPutBucketOptions(Request* request) {
@@ -280,27 +239,26 @@ AsyncReply OnGetConfiguration(Request* request) {
 AsyncReply OnPutConfiguration(Request* request) {
   COT_CO_ASSIGN(const std::string text, co_await ReadDocument(request));
   const Configuration& configuration = ConfigurationOf(*request);
-  std::string warning;
+  node::AccessControl& control = request->caller.access;
+  if (configuration.subresource == "policy") {
+    // An edit that changes nothing brings the users up to date: a principal may just have been
+    // created through another node.
+    const Service& service = *request->service;
+    const auto keep = [](access::Users&) { return access::Refusal::kNone; };
+    const Instant deadline = service.world().Now() + service.config().request_timeout;
+    COT_CO_TRY(co_await control.Change(keep, deadline));
+  }
   const auto edit = [&](Bucket& bucket) -> FileStatus {
     COT_TRY(configuration.set(bucket, text));
     if (configuration.subresource != "policy") return {};
-    if (request->caller.access.on())
-      warning = UnknownPrincipalWarning(bucket, request->caller.access.users());
+    COT_TRY(CheckPrincipals(bucket, control.users()));
     if (request->service->Supports(Feature::kFilePermissions)) {
-      AddDeniedRoleIds(bucket, request->caller.access.users());
-      BindAllowedUsers(bucket, request->caller.access.users());
+      AddDeniedRoleIds(bucket, control.users());
+      BindAllowedUsers(bucket, control.users());
     }
     return RequirePolicyFeatures(*request, bucket);
   };
-  if (configuration.subresource == "policy" && !request->caller.access.on())
-    request->http.Add("x-amz-coterie-warning", kRulesWithoutEffect);
-  auto reply = co_await Reconfigure(request, configuration.status_of_put, edit);
-  if (reply && !warning.empty()) {
-    request->http.Add("x-amz-coterie-warning", warning);
-    // Most clients do not show the header.
-    request->service->world().log().Warn("files", "{}", warning);
-  }
-  co_return reply;
+  co_return co_await Reconfigure(request, configuration.status_of_put, edit);
 }
 
 AsyncReply OnDeleteConfiguration(Request* request) {

@@ -6,7 +6,10 @@
 #include <span>
 #include <string>
 
+#include "access/membership.h"
+#include "access/public_role.h"
 #include "base/user_text.h"
+#include "model/files/policy_names.h"
 #include "model/files/rules.h"
 
 namespace coterie::door::s3 {
@@ -100,7 +103,30 @@ std::unexpected<FileError> NeverMatches(std::string_view part, std::string_view 
                 fmt::format("The {} '{}' of a Deny statement {}.", part, value, reason));
 }
 
+/// Why the statement cannot name this principal; "": it can.
+std::string_view PrincipalFault(const PolicyStatement& statement, const std::string& name,
+                                const access::Users& users) {
+  if (name == "*" || (!statement.deny() && users.Find(name) != nullptr)) return "";
+  const bool exists = name == access::kPublicRole || name == kClusterAccount ||
+                      access::FindPrincipal(users, name).has_value();
+  if (!exists) return "is not a user or a role. Create it before the policy";
+  if (!statement.deny()) return "is not a user. An Allow cannot name a role or the account";
+  return users.enabled ? "" : "cannot be denied anything until authentication is enabled";
+}
+
 }  // namespace
+
+FileStatus CheckPrincipals(const Bucket& bucket, const access::Users& users) {
+  for (const PolicyStatement& statement : bucket.policy()) {
+    for (const std::string& name : statement.users()) {
+      const std::string_view fault = PrincipalFault(statement, name, users);
+      if (fault.empty()) continue;
+      return Refuse({"MalformedPolicy"},
+                    fmt::format("Invalid principal in policy: '{}' {}.", name, fault));
+    }
+  }
+  return {};
+}
 
 FileStatus CheckDenial(const PolicyStatement& statement, std::string_view bucket) {
   for (const std::string& user : statement.users()) {

@@ -71,6 +71,16 @@ FileResult<Completion> ReadCompletion(const Request& request, std::string_view t
   return completion;
 }
 
+/// The request's checksums of the whole object for which the parts' bytes must be read.
+std::map<std::string, std::string> UnstoredChecksums(const Request& request) {
+  std::map<std::string, std::string> stated;
+  for (const std::string_view algorithm : kVerifiedAlgorithms) {
+    if (const auto value = request.http.Header(std::string(kChecksumHeader).append(algorithm)))
+      stated.emplace(algorithm, DecodeChecksum(*value));
+  }
+  return stated;
+}
+
 }  // namespace
 
 AsyncReply OnCreateMultipartUpload(Request* request) {
@@ -108,6 +118,8 @@ AsyncReply OnUploadPart(Request* request) {
 AsyncReply OnCompleteMultipartUpload(Request* request) {
   COT_CO_ASSIGN(const std::string text, co_await ReadDocument(request, kListDocumentBytesMax));
   COT_CO_ASSIGN(const Completion completion, ReadCompletion(*request, text));
+  COT_CO_TRY(co_await VerifyUpload(request->service, &completion, UnstoredChecksums(*request),
+                                   request->http.memory()));
   COT_CO_ASSIGN(const Object object,
                 co_await Transact(request->service, CompleteUpload, &completion));
   AddVersion(request->http, object);

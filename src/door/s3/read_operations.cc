@@ -102,7 +102,8 @@ Task<FileResult<Entry>> FindRequested(Request* request) {
       return NoSuchKey();
     return request->path.guard(bucket, object);
   };
-  const Path path{request->path.bucket, request->path.key, guard};
+  Path path = request->path;
+  path.guard = guard;
   FileResult<Entry> found =
       co_await Transact<kReadOnly>(request->service, FindVersion, &path, version);
   if (!found && found.error().code.name == kNoSuchKey.name)

@@ -1,5 +1,6 @@
 #include <fmt/format.h>
 
+#include "base/user_text.h"
 #include "door/s3/encryption.h"
 #include "door/s3/operations.h"
 #include "door/s3/subresources.h"
@@ -169,6 +170,9 @@ FileResult<const Operation*> Route(const Request& request) {
   if (method == kPreflight.method) return &kPreflight;
   for (const auto& [name, value] : request.http.headers())
     COT_TRY(CheckHeader(request, name, value));
+  // Presigning moves headers into the query.
+  for (const auto& [name, value] : request.query)
+    COT_TRY(CheckHeader(request, user_text::Lowercase(name), value));
   std::span<const Operation> known = kOnObject;
   if (request.path.key.empty()) known = kOnBucket;
   if (request.path.key.empty() && request.path.bucket.empty()) known = kOnService;

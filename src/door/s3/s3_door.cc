@@ -2,9 +2,13 @@
 
 #include <algorithm>
 
+#include "base/contains.h"
 #include "base/user_text.h"
 #include "door/s3/attributes.h"
+#include "door/s3/body.h"
 #include "door/s3/request.h"
+#include "model/files/checksum.h"
+#include "security/base64.h"
 
 namespace coterie::door::s3 {
 namespace {
@@ -60,8 +64,17 @@ std::string SourceBucketOf(const Request& request) {
   return std::string(text::Cut(rest, '/'));
 }
 
+/// Not that of an empty body, which SDKs presign whatever the body will be.
+bool StatesChecksum(std::string_view name, std::string_view value) {
+  if (!name.starts_with(kChecksumHeader)) return false;
+  const std::string_view algorithm = name.substr(kChecksumHeader.size());
+  return (RangeContains(kChecksumAlgorithms, algorithm) ||
+          RangeContains(kVerifiedAlgorithms, algorithm)) &&
+         value != security::ToBase64(ChecksumOf(algorithm, ""));
+}
+
 /// Presigning moves headers into the query. This restores those that decide what is written, and
-/// where. Checksums are not among them, because SDKs presign the checksum of an empty body.
+/// where.
 void RestorePresignedHeaders(Request& request) {
   constexpr std::string_view kRestored[] = {"x-amz-bucket-object-lock-enabled",
                                             "x-amz-copy-source",
@@ -78,13 +91,9 @@ void RestorePresignedHeaders(Request& request) {
     const std::string name = user_text::Lowercase(given);
     // A signature of version 2 covers only the names in lower case.
     if ((version_2 && name != given) || request.http.Header(name)) continue;
-    if (std::ranges::any_of(kRestored,
-                            [&](std::string_view one) { return name.starts_with(one); })) {
+    const auto matches = [&name](std::string_view one) { return name.starts_with(one); };
+    if (std::ranges::any_of(kRestored, matches) || StatesChecksum(name, value))
       request.http.AddRequestHeader(name, value);
-    } else if (!CheckHeader(request, name, value)) {
-      request.http.Add("x-amz-coterie-warning",
-                       fmt::format("The parameter {} has no effect.", text::PercentEncode(name)));
-    }
   }
 }
 

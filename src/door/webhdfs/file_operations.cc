@@ -73,10 +73,10 @@ class BlockChecksums {
 
 }  // namespace
 
-FileStatus SetInitialPermission(Request& request, Object& object) {
+FileStatus SetInitialPermission(Request& request, std::uint32_t fallback, Object& object) {
   const std::string& octal = request.query["permission"];
-  if (octal.empty() || !request.service->Supports(Feature::kFileAttributes)) return {};
-  COT_ASSIGN(const std::uint32_t bits, ParsePermission(octal));
+  if (!request.service->Supports(Feature::kFileAttributes)) return {};
+  COT_ASSIGN(const std::uint32_t bits, octal.empty() ? fallback : ParsePermission(octal));
   object.mutable_attributes()->set_permission(bits);
   return {};
 }

@@ -5,8 +5,9 @@
 // The operations on the attributes and the contents of an existing file.
 namespace coterie::door::webhdfs {
 
-/// Applies the parameter `permission` to a new file or directory. Error InvalidArgument.
-FileStatus SetInitialPermission(Request& request, Object& object);
+/// Gives a new file or directory the parameter `permission`, or else `fallback`. Error
+/// InvalidArgument.
+FileStatus SetInitialPermission(Request& request, std::uint32_t fallback, Object& object);
 
 AsyncReply SetOwner(Request* request);
 AsyncReply SetPermission(Request* request);

@@ -82,8 +82,12 @@ Task<FileStatus> EnsureBucket(Request* request) {
   bucket.set_name(request->bucket);
   bucket.set_owner(request->caller.user());
   Object top;
-  if (request->key.empty()) COT_CO_TRY(SetInitialPermission(*request, top));
-  if (top.has_attributes()) *bucket.mutable_root_attributes() = top.attributes();
+  if (request->key.empty())
+    COT_CO_TRY(SetInitialPermission(*request, kNewDirectoryPermission, top));
+  if (top.has_attributes()) {
+    *bucket.mutable_root_attributes() = top.attributes();
+    bucket.mutable_root_attributes()->set_owner(bucket.owner());
+  }
   COT_CO_TRY(request->caller.Check(kCreateBucket, bucket, "", nullptr));
   const FileStatus created = co_await CreateBucket(request->service, bucket, true);
   if (created) request->caller.Audit(kCreateBucket.name, bucket.name(), false);
@@ -223,7 +227,7 @@ AsyncReply Upload(Request* request) {
   if (!kAppend) COT_CO_TRY(co_await EnsureBucket(request));
   Write write{.path = PathOf(*request, kPutObject, {.creates = !kAppend}), .append = kAppend};
   write.attributes.set_owner(request->caller.user());
-  COT_CO_TRY(SetInitialPermission(*request, write.attributes));
+  COT_CO_TRY(SetInitialPermission(*request, kNewFilePermission, write.attributes));
   const bool overwrite = IsSet(*request, "overwrite") ||
                          user_text::Lowercase(request->query["createflag"]).contains("overwrite");
   if (kAppend || overwrite) write.path.needs.file = PathAccess::kWrite;
@@ -252,11 +256,10 @@ AsyncReply MakeDirectories(Request* request) {
   if (request->key.empty()) co_return Field("boolean", true);
   Write write{request->caller.PathFor(kPutObject, request->bucket, Below(request->key))};
   write.attributes.set_owner(request->caller.user());
-  COT_CO_TRY(SetInitialPermission(*request, write.attributes));
+  COT_CO_TRY(SetInitialPermission(*request, kNewDirectoryPermission, write.attributes));
   const FileAttributes& given = write.attributes.attributes();
-  write.path.needs = {
-      .creates = true,
-      .parent_permission = given.has_permission() ? given.permission() : kNewDirectoryPermission};
+  write.path.needs = {.creates = true};
+  if (given.has_permission()) write.path.needs.parent_permission = given.permission();
   write.condition = [](const Object* current) {
     return current ? Refuse(kPreconditionFailed, "") : FileStatus();
   };
@@ -269,9 +272,7 @@ AsyncReply MakeDirectories(Request* request) {
 /// Without options, a path that is renamed to an existing directory moves into it.
 Task<FileStatus> Move(Metadata* metadata, Request* request, std::string options) {
   const auto [bucket, key] = SplitPath(request->query["destination"]);
-  Path from = request->caller.MovedFrom(request->bucket, request->key);
-  // In another bucket the caller might be able to read what it cannot read here.
-  from.needs.superuser_only = bucket != request->bucket;
+  const Path from = request->caller.MovedFrom(request->bucket, request->key);
   Path to = request->caller.MovedTo(bucket, key);
   if (options.empty()) {
     const auto there = co_await Stat(metadata, &to);
@@ -279,7 +280,6 @@ Task<FileStatus> Move(Metadata* metadata, Request* request, std::string options)
     if (there && !there->object->directory().empty())
       to = request->caller.MovedTo(bucket, Below(key) + from.key.substr(from.key.rfind('/') + 1));
   }
-  to.needs = {.creates = true, .unlinks = options.contains("overwrite")};
   co_return co_await Rename(metadata, &from, &to, {.replace = options.contains("overwrite")});
 }
 

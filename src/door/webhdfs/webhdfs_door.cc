@@ -86,7 +86,6 @@ Task<std::string_view> Serve(Service* service, node::AccessControl* access,
     const auto header = files::HeaderOfConditionKey(key);
     return header ? std::optional<std::string>(http->Header(*header)) : std::nullopt;
   };
-  request.caller.states_path_access = true;
   std::string_view name = "other";
   FileResult<Reply> reply = co_await Dispatch(&request, logins.get(), refusal, &name);
   if (http->status() != 0) co_return name;

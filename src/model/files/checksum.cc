@@ -2,6 +2,7 @@
 
 #include <isa-l/crc.h>
 #include <openssl/evp.h>
+#include <xxhash.h>
 
 #include <array>
 
@@ -69,10 +70,40 @@ std::uint64_t DecodeCrc(std::string_view bytes) {
   return crc;
 }
 
+// XXH3's hashes of 64 and 128 bits differ only in how they finish.
+std::shared_ptr<void> NewXxhashState(std::string_view algorithm) {
+  if (algorithm == "xxhash64") {
+    const std::shared_ptr<XXH64_state_t> state(XXH64_createState(), XXH64_freeState);
+    XXH64_reset(state.get(), 0);
+    return state;
+  }
+  const std::shared_ptr<XXH3_state_t> state(XXH3_createState(), XXH3_freeState);
+  XXH3_64bits_reset(state.get());
+  return state;
+}
+
+std::string FinishXxhash(std::string_view algorithm, const void* state) {
+  std::string out;
+  if (algorithm == "xxhash64") {
+    PutBigEndian64(out, XXH64_digest(static_cast<const XXH64_state_t*>(state)));
+  } else if (algorithm == "xxhash3") {
+    PutBigEndian64(out, XXH3_64bits_digest(static_cast<const XXH3_state_t*>(state)));
+  } else {
+    const XXH128_hash_t hash = XXH3_128bits_digest(static_cast<const XXH3_state_t*>(state));
+    PutBigEndian64(out, hash.high64);
+    PutBigEndian64(out, hash.low64);
+  }
+  return out;
+}
+
 }  // namespace
 
 Checksum::Checksum(std::string_view algorithm) : algorithm_(algorithm) {
   if (algorithm.starts_with("crc")) return;
+  if (algorithm.starts_with("xxhash")) {
+    xxhash_ = NewXxhashState(algorithm);
+    return;
+  }
   digest_.reset(EVP_MD_CTX_new(), EVP_MD_CTX_free);
   EVP_DigestInit_ex(digest_.get(),
                     algorithm == "md5"      ? EVP_md5()
@@ -86,6 +117,10 @@ void Checksum::Update(std::string_view bytes) {
   const auto narrow = static_cast<std::uint32_t>(crc_);
   if (digest_ != nullptr) {
     EVP_DigestUpdate(digest_.get(), bytes.data(), bytes.size());
+  } else if (algorithm_ == "xxhash64") {
+    XXH64_update(static_cast<XXH64_state_t*>(xxhash_.get()), bytes.data(), bytes.size());
+  } else if (xxhash_ != nullptr) {
+    XXH3_64bits_update(static_cast<XXH3_state_t*>(xxhash_.get()), bytes.data(), bytes.size());
   } else if (algorithm_ == "crc32") {
     crc_ =
         crc32_gzip_refl(narrow, reinterpret_cast<const unsigned char*>(bytes.data()), bytes.size());
@@ -95,6 +130,7 @@ void Checksum::Update(std::string_view bytes) {
 }
 
 std::string Checksum::Finish() {
+  if (xxhash_ != nullptr) return FinishXxhash(algorithm_, xxhash_.get());
   if (digest_ == nullptr) return ShapeOf(algorithm_).Encode(crc_);
   std::array<unsigned char, EVP_MAX_MD_SIZE> sum{};
   unsigned size = 0;

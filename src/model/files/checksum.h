@@ -14,7 +14,8 @@ inline constexpr std::string_view kChecksumAlgorithms[] = {"crc32", "crc32c", "c
                                                            "sha256"};
 
 /// Those that are verified if a request states them, and not stored.
-inline constexpr std::string_view kVerifiedAlgorithms[] = {"md5", "sha512"};
+inline constexpr std::string_view kVerifiedAlgorithms[] = {"md5", "sha512", "xxhash3", "xxhash64",
+                                                           "xxhash128"};
 
 /// A running checksum.
 class Checksum {
@@ -22,12 +23,14 @@ class Checksum {
   /// Requires: `algorithm` is one of kChecksumAlgorithms or kVerifiedAlgorithms.
   explicit Checksum(std::string_view algorithm);
   void Update(std::string_view bytes);
-  /// Its bytes, a CRC in big-endian order. Once.
+  /// Its bytes, a CRC or an XXHash in big-endian order. Once.
   std::string Finish();
 
  private:
   std::string algorithm_;
-  std::shared_ptr<evp_md_ctx_st> digest_;  // null: it is a CRC
+  // Both are null for a CRC.
+  std::shared_ptr<evp_md_ctx_st> digest_;
+  std::shared_ptr<void> xxhash_;  // an XXH64_state_t or an XXH3_state_t
   std::uint64_t crc_ = 0;
 };
 

@@ -16,6 +16,7 @@
 #include "placement/data_centers.h"
 #include "service/files/bucket_placement.h"
 #include "service/files/listing.h"
+#include "service/files/permissions.h"
 #include "service/files/uploads.h"
 
 namespace coterie::files {
@@ -79,7 +80,11 @@ Task<FileStatus> CreateBucket(Service* service, Bucket bucket, bool tree) {
   }
   COT_CO_TRY(CheckRedundancy(*service, bucket.redundancy()));
   COT_CO_TRY(CheckBucketPlacement(*service, bucket));
-  if (tree) bucket.set_root(service->NewId());
+  if (tree) {
+    bucket.set_root(service->NewId());
+    bucket.set_world_readable(service->Supports(Feature::kWorldReadableBuckets) &&
+                              IsWorldReadable(RootDirectoryOf(bucket)));
+  }
   COT_CO_TRY(co_await Transact(service, InsertBucket, bucket));
   if (NeedsGrowth(*service, bucket)) service->NoteAlteration();
   co_return co_await PlaceBucketRows(service, std::move(bucket));
@@ -87,7 +92,9 @@ Task<FileStatus> CreateBucket(Service* service, Bucket bucket, bool tree) {
 
 Task<FileStatus> DeleteBucket(Metadata* metadata, const Path* path) {
   metadata->rows.AllowWhenFull("");
-  const ListRequest versions{.path = *path, .table = Table::kVersions, .limit = 1};
+  // Without the caller, since a directory that it may not list counts too.
+  const ListRequest versions{
+      .path = {path->bucket, path->key, path->guard}, .table = Table::kVersions, .limit = 1};
   COT_CO_ASSIGN(Listing listing, co_await List(metadata, &versions));
   if (!listing.entries.empty())
     co_return Refuse({"BucketNotEmpty", 409}, "The bucket is not empty.");
@@ -108,7 +115,10 @@ Task<FileStatus> DeleteBucket(Metadata* metadata, const Path* path) {
 Task<FileStatus> EditBucket(Metadata* metadata, const Path* path,
                             std::function<FileStatus(Bucket&)> edit) {
   COT_CO_ASSIGN(Bucket bucket, co_await LoadBucket(metadata, path));
+  const std::string policy = bucket.policy_document();
   COT_CO_TRY(edit(bucket));
+  if (!bucket.root().empty() && bucket.policy_document() != policy)
+    bucket.set_policy_changed_ms(metadata->now_ms);
   co_return metadata->Put(RowKey(Table::kBuckets, path->bucket), bucket);
 }
 

@@ -30,6 +30,10 @@ bool IsDeniedByOtherName(Action action, const Bucket& bucket, const PolicySubjec
          denies(action.name.substr(0, action.name.size() - kVersion.size()));
 }
 
+std::string KeysBelow(const std::string& key) {
+  return key.empty() || key.ends_with('/') ? key : key + '/';
+}
+
 /// Also through other roles, and whether or not the user inherits the role's grants.
 bool HoldsRole(const access::Users& users, const std::string& user, const std::string& role) {
   const auto member = access::FindPrincipal(users, user);
@@ -70,6 +74,33 @@ std::optional<Bucket> WithPrincipalsResolved(const Bucket& bucket, const access:
   return resolved;
 }
 
+PathAccess PathAccessOf(Action action) {
+  constexpr std::uint32_t kWrite = PathAccess::kWrite;
+  if (action.name.starts_with(kListBucket.name)) return {};  // List checks each directory
+  if (action.access == access::kRead) return {.file = PathAccess::kRead};
+  if (action.access == access::kAdmin) return {.owner_only = true};
+  if (action.name == kDeleteObject.name || action.name == "DeleteObjectVersion")
+    return {.unlinks = true, .recursive = action.subtree};
+  // The other writes store an object, or belong to an upload that will.
+  return {.file = kWrite, .directory = kWrite, .creates = !action.name.ends_with("Tagging")};
+}
+
+/// Without authentication every client administers the cluster, and none has a name.
+bool IsDeniedToAll(const Caller& caller, Action action, const Bucket& bucket,
+                   const std::string& key, const Object* object) {
+  if (bucket.policy().empty() || action.name.ends_with("BucketPolicy")) return false;
+  const bool lists = action.name.starts_with(kListBucket.name);
+  const PolicySubject subject{.user = "",
+                              .address = caller.client,
+                              .now_s = caller.access.DateSeconds(),
+                              .request = caller.context,
+                              .object = object,
+                              .prefix = lists ? std::string_view(key) : ""};
+  return (action.subtree && PolicyMayDenyBelow(bucket, subject, KeysBelow(key))) ||
+         IsDeniedByOtherName(action, bucket, subject, key) ||
+         !PolicyAllows(bucket, subject, action.name, lists ? "" : key).value_or(true);
+}
+
 }  // namespace
 
 FileStatus Caller::Admit() const {
@@ -98,13 +129,12 @@ bool Caller::IsInGroup(std::string_view group) const {
 
 bool Caller::May(Action action, const Bucket& bucket, const std::string& key,
                  const Object* object) const {
-  if (!access.on()) return true;
+  if (!access.on()) return !IsDeniedToAll(*this, action, bucket, key, object);
   const access::Rights* const rights = acting_rights ? acting_rights()
                                        : identity && access.RedisRulesOf(*identity).empty()
                                            ? access.RightsOf(*identity)
                                            : nullptr;
   if (identity && rights == nullptr) return false;
-  if (bucket.enforces_permissions() && !states_path_access && !IsSuperuser(bucket)) return false;
   const std::string root = bucket.name() + '/';
   const auto granted_below = [&](const std::string& prefix) {
     return rights != nullptr && rights->AllowsRange(action.access, keyspace::kFilesKeyspace,
@@ -125,7 +155,7 @@ bool Caller::May(Action action, const Bucket& bucket, const std::string& key,
                               .object = object,
                               .prefix = lists ? std::string_view(key) : ""};
   if (action.subtree) {
-    const std::string below = key.empty() || key.ends_with('/') ? key : key + '/';
+    const std::string below = KeysBelow(key);
     if (!granted_below(below) || PolicyMayDenyBelow(rules, subject, below)) return false;
   }
   if (IsDeniedByOtherName(action, rules, subject, key)) return false;
@@ -154,7 +184,7 @@ Path Caller::PathFor(Action action, std::string bucket, const std::string& key) 
           [this, action, key](const Bucket& found, const Object* object) {
             return Check(action, found, key, object);
           },
-          this};
+          this, PathAccessOf(action)};
 }
 
 Path Caller::MovedFrom(std::string bucket, const std::string& key) const {
@@ -170,7 +200,9 @@ Path Caller::MovedFrom(std::string bucket, const std::string& key) const {
 }
 
 Path Caller::MovedTo(std::string bucket, const std::string& key) const {
-  return PathFor({kPutObject.name, access::kWrite, true}, std::move(bucket), key);
+  Path path = PathFor({kPutObject.name, access::kWrite, true}, std::move(bucket), key);
+  path.needs = {};  // they depend on the options of the rename
+  return path;
 }
 
 void Caller::Audit(std::string_view action, std::string_view object, bool refused) const {

@@ -32,9 +32,6 @@ struct Caller {
   std::string client;
   std::optional<node::Identity> identity{};  ///< nullopt: it is anonymous
   RequestContext context{};
-  /// Whether its front end sets Path::needs. If not, only a superuser may use a bucket that
-  /// enforces permissions.
-  bool states_path_access = false;
   /// Set by SQL, whose current user may be a role without a login: the rights that count in the
   /// place of the identity's. They are valid until the next suspension.
   std::function<const access::Rights*()> acting_rights{};
@@ -47,12 +44,14 @@ struct Caller {
   bool IsInGroup(std::string_view group) const;
   /// Counts the request against its user's rate. Error SlowDown.
   FileStatus Admit() const;
-  /// By grants, the bucket's policy and ACLs. For ListBucket `key` is the prefix.
+  /// By grants, the bucket's policy and ACLs. For ListBucket `key` is the prefix. While
+  /// authentication is off, only a Deny for all principals refuses anything.
   bool May(Action action, const Bucket& bucket, const std::string& key, const Object* object) const;
   /// The same, with an entry in the audit log for a refusal. Error AccessDenied.
   FileStatus Check(Action action, const Bucket& bucket, const std::string& key,
                    const Object* object) const;
-  /// A path whose guard is Check. This must outlive it.
+  /// A path whose guard is Check, and which needs the permissions that HDFS asks for such an
+  /// action. This must outlive it.
   Path PathFor(Action action, std::string bucket, const std::string& key) const;
   /// The two paths of a rename.
   Path MovedFrom(std::string bucket, const std::string& key) const;

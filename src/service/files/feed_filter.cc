@@ -70,14 +70,24 @@ EventAccess AccessByPolicy(const Caller& caller, const Bucket& bucket, const Cha
   return caller.May(kListBucket, WithPrefixAssumed(bucket, true), "", nullptr) ? kUnknown : kDenied;
 }
 
-/// Whether the entry could be left over from a deleted bucket of the same name.
+/// An event has neither the path of its entry nor the permissions along it. HDFS reports changes
+/// only to its superusers.
+EventAccess AccessToEntry(const Caller& caller, const Bucket& bucket, const ChangedEntry& entry) {
+  const bool is_open =
+      bucket.root().empty() || bucket.world_readable() || caller.IsSuperuser(bucket);
+  return std::min(AccessByPolicy(caller, bucket, entry),
+                  is_open ? EventAccess::kAllowed : EventAccess::kUnknown);
+}
+
+/// Whether the entry could be left over from a recursive delete under another policy, or in a
+/// deleted bucket of the same name.
 bool MayBeLeftOver(const feed::Change& change, const ChangedEntry& entry,
                    const std::optional<Bucket>& bucket) {
   constexpr std::uint64_t kClockSkewMaxMs = 10'000;
   if (entry.parent.empty() || (change.has_after() && !change.scanned())) return false;
   if (!bucket || bucket->root().empty()) return true;
-  return entry.parent != Hex(bucket->root()) &&
-         entry.modified_ms < bucket->created_ms() + kClockSkewMaxMs;
+  const std::uint64_t since_ms = std::max(bucket->created_ms(), bucket->policy_changed_ms());
+  return entry.parent != Hex(bucket->root()) && entry.modified_ms < since_ms + kClockSkewMaxMs;
 }
 
 /// Decides about the events that one page has for one bucket name, in their order.
@@ -95,8 +105,8 @@ class BucketEventFilter {
     }
     std::vector<EventAccess> verdicts;
     if (period_.bucket && period_.bucket->root().empty() == entry.parent.empty()) {
-      verdicts.push_back(AccessByPolicy(caller_, *period_.bucket, entry));
-      if (period_.latest) verdicts.push_back(AccessByPolicy(caller_, *period_.latest, entry));
+      verdicts.push_back(AccessToEntry(caller_, *period_.bucket, entry));
+      if (period_.latest) verdicts.push_back(AccessToEntry(caller_, *period_.latest, entry));
     }
     if (MayBeLeftOver(*change, entry, period_.bucket)) {
       if (!std::exchange(has_read_trash_, true)) {
@@ -104,7 +114,7 @@ class BucketEventFilter {
       }
       if (trash_owners_) {
         for (const Bucket& owner : *trash_owners_)
-          verdicts.push_back(AccessByPolicy(caller_, owner, entry));
+          verdicts.push_back(AccessToEntry(caller_, owner, entry));
       } else {
         verdicts.push_back(EventAccess::kUnknown);
       }

@@ -15,8 +15,9 @@ struct Caller;
 bool SeesAllEvents(const Caller& caller);
 
 /// A page of BucketEvents without the objects that `caller` may not list, by their bucket's policy
-/// at the time of the change or by its latest one. Where that is unknown, the event stays without
-/// the object. Errors: kFeedBehind, and those of reading a bucket.
+/// at the time of the change or by its latest one. Where that is unknown, or depends on permissions
+/// in a tree, the event stays without the object. Errors: kFeedBehind, and those of reading a
+/// bucket.
 runtime::Task<Result<feed::Page>> VisibleEvents(Service* service, const Caller* caller,
                                                 feed::Page page);
 

@@ -7,6 +7,7 @@
 
 #include "service/files/bucket_placement.h"
 #include "service/files/objects.h"
+#include "service/files/permissions.h"
 #include "service/files/references.h"
 #include "service/files/writer.h"
 
@@ -73,9 +74,11 @@ Task<FileStatus> SetAttributes(Metadata* metadata, const Path* path,
   COT_CO_ASSIGN(Entry entry, co_await Stat(metadata, path));
   if (path->key.empty()) {
     entry.bucket.mutable_root_attributes()->MergeFrom(*changes);
+    if (!IsWorldReadable(RootDirectoryOf(entry.bucket))) entry.bucket.clear_world_readable();
     co_return metadata->Put(RowKey(Table::kBuckets, path->bucket), entry.bucket);
   }
   entry.object->mutable_attributes()->MergeFrom(*changes);
+  if (!IsWorldReadable(*entry.object)) COT_CO_TRY(NotePrivateEntry(*metadata, entry.bucket));
   co_return metadata->Put(entry.row, *entry.object);
 }
 

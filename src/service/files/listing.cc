@@ -1,10 +1,14 @@
 #include "service/files/listing.h"
 
+#include <fmt/format.h>
+
 #include <algorithm>
 #include <optional>
 #include <utility>
 
 #include "base/prefix_end.h"
+#include "service/files/caller.h"
+#include "service/files/permissions.h"
 
 namespace coterie::files {
 namespace {
@@ -30,6 +34,34 @@ bool ReserveListed(const ListRequest& request, const Listing& page, std::size_t 
   return true;
 }
 
+/// A directory on the way to the prefix is only passed, and the others are read.
+bool MayEnter(const Caller& caller, const Listed& directory, std::string_view prefix) {
+  const bool passed =
+      prefix.starts_with(directory.key) && prefix.substr(directory.key.size()).contains('/');
+  return HasPermissionBits(caller, EffectiveAttributes(directory.object),
+                           PathAccess::kExecute | (passed ? 0 : PathAccess::kRead));
+}
+
+/// An ETag is a digest of the bytes, with which a client could test guesses of them. The substitute
+/// has the form of a multipart ETag, which clients do not take for an MD5.
+void HideDigest(const Caller& caller, Object& file) {
+  if (file.directory().empty() &&
+      !HasPermissionBits(caller, EffectiveAttributes(file), PathAccess::kRead))
+    file.set_etag(fmt::format("{:016x}{:016x}-1", file.sequence(), file.size()));
+}
+
+std::unexpected<FileError> DenyListing(const Path& path, const std::string& directory) {
+  return DenyPathAccess({.bucket = path.bucket, .key = directory, .caller = path.caller},
+                        "this user may not list the directory");
+}
+
+/// Uploads are stored by their keys and not in their directories, so each is looked up.
+Task<FileResult<bool>> MaySeeUpload(Metadata* metadata, const Path* listed, const Listed* upload) {
+  const Path path{listed->bucket, upload->key};
+  COT_CO_ASSIGN(const Entry entry, co_await Locate(metadata, &path, false));
+  co_return MayListParent(*listed->caller, entry);
+}
+
 /// The keys of one table of a bucket. A directory's row ends with '/', so a walk of a tree in depth
 /// gives the same order as a flat bucket has.
 class KeyCursor {
@@ -38,7 +70,9 @@ class KeyCursor {
       : metadata_(metadata),
         bucket_(bucket.name()),
         prefix_(request.path.key),
-        tree_(table == Table::kObjects && !bucket.root().empty()) {
+        tree_(table == Table::kObjects && !bucket.root().empty()),
+        depth_max_(request.depth_max),
+        caller_(tree_ && PermissionsApply(request.path, bucket) ? request.path.caller : nullptr) {
     Descend(tree_ ? DirectoryPrefix(bucket_, bucket.root()) : BucketPrefix(table, bucket_), "",
             request.delimiter.empty() ? request.limit + 2 : RowCursor::kPageRowsMin);
   }
@@ -70,7 +104,11 @@ class KeyCursor {
       COT_CO_ASSIGN(next_,
                     ParseListed(level.path + (row->key().c_str() + level.row_prefix.size()), *row));
       const bool hidden = next_->object.implicit();
-      if (tree_ && !next_->object.directory().empty()) {
+      if (caller_ != nullptr) HideDigest(*caller_, next_->object);
+      if (tree_ && !next_->object.directory().empty() &&
+          std::cmp_less_equal(std::ranges::count(next_->key, '/'), depth_max_)) {
+        next_->closed = caller_ != nullptr && !MayEnter(*caller_, *next_, prefix_);
+        if (next_->closed) break;
         Descend(DirectoryPrefix(bucket_, next_->object.directory()), next_->key,
                 RowCursor::kPageRowsMin);
       }
@@ -97,6 +135,8 @@ class KeyCursor {
   const std::string bucket_;
   const std::string prefix_;
   const bool tree_;
+  const std::size_t depth_max_;
+  const Caller* const caller_;  // null: no permissions bind it
   std::vector<Level> levels_;
   std::string from_;
   std::optional<Listed> next_;
@@ -112,11 +152,30 @@ Task<Result<std::optional<Listed>>> TakeLeast(std::vector<KeyCursor>* cursors) {
   co_return least == nullptr ? std::nullopt : std::exchange(*least, std::nullopt);
 }
 
+/// The same, without the uploads that the caller may not see.
+Task<FileResult<std::optional<Listed>>> TakeVisible(Metadata* metadata, const ListRequest* request,
+                                                    const Bucket* bucket,
+                                                    std::vector<KeyCursor>* cursors) {
+  for (;;) {
+    COT_CO_ASSIGN(std::optional<Listed> next, co_await TakeLeast(cursors));
+    if (!next || request->table != Table::kUploads || !PermissionsApply(request->path, *bucket))
+      co_return next;
+    const std::string& owner = next->object.owner();
+    if (!owner.empty() && owner == request->path.caller->user()) co_return next;
+    const FileResult<bool> visible = co_await MaySeeUpload(metadata, &request->path, &*next);
+    if (!visible && visible.error().cause) co_return std::unexpected(visible.error());
+    if (visible.value_or(false)) co_return next;
+  }
+}
+
 }  // namespace
 
 Task<FileResult<Listing>> List(Metadata* metadata, const ListRequest* request) {
   Listing listing;
   COT_CO_ASSIGN(listing.bucket, co_await LoadBucket(metadata, &request->path));
+  if (PermissionsApply(request->path, listing.bucket) &&
+      !MayEnter(*request->path.caller, {"", RootDirectoryOf(listing.bucket)}, request->path.key))
+    co_return DenyListing(request->path, "");
   std::vector<KeyCursor> cursors;
   if (request->table != Table::kUploads)
     cursors.emplace_back(*metadata, listing.bucket, Table::kObjects, *request);
@@ -126,7 +185,8 @@ Task<FileResult<Listing>> List(Metadata* metadata, const ListRequest* request) {
   for (KeyCursor& cursor : cursors)
     cursor.SkipTo(request->after_key + (after_id.empty() ? "\1" : ""));
   for (std::string previous; request->limit > 0;) {
-    COT_CO_ASSIGN(std::optional<Listed> next, co_await TakeLeast(&cursors));
+    COT_CO_ASSIGN(std::optional<Listed> next,
+                  co_await TakeVisible(metadata, request, &listing.bucket, &cursors));
     if (!next) break;
     const Object& object = next->object;
     std::string id = request->table == Table::kUploads    ? object.upload()
@@ -137,6 +197,9 @@ Task<FileResult<Listing>> List(Metadata* metadata, const ListRequest* request) {
     const std::size_t cut = request->delimiter.empty()
                                 ? std::string::npos
                                 : next->key.find(request->delimiter, request->path.key.size());
+    const bool is_full = listing.entries.size() + listing.prefixes.size() == request->limit;
+    if (next->closed && cut == std::string::npos && !is_full)
+      co_return DenyListing(request->path, next->key);
     if (cut != std::string::npos) {
       next->key.resize(cut + request->delimiter.size());
       id.clear();
@@ -147,8 +210,8 @@ Task<FileResult<Listing>> List(Metadata* metadata, const ListRequest* request) {
       if (after_id == "null" && !object.versioned()) after_id = id;
       continue;
     }
-    listing.truncated = listing.entries.size() + listing.prefixes.size() == request->limit ||
-                        !ReserveListed(*request, listing, next->key.size(), object.ByteSizeLong());
+    listing.truncated =
+        is_full || !ReserveListed(*request, listing, next->key.size(), object.ByteSizeLong());
     if (listing.truncated) break;
     listing.last_key = next->key;
     listing.last_id = std::move(id);

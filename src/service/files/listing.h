@@ -17,12 +17,15 @@ struct ListRequest {
   /// Is set to what the page takes, with its response. While memory is short the page ends early.
   /// Null: nothing is counted.
   runtime::Reservation* memory = nullptr;
+  /// In a tree, the keys with more than this many '/' may be left out.
+  std::size_t depth_max = kKeyBytesMax;
 };
 
 struct Listed {
   std::string key;
   Object object;
   bool latest = true;
+  bool closed = false;  ///< a directory whose contents the caller may not list
 };
 
 struct Listing {
@@ -34,7 +37,9 @@ struct Listing {
   std::string last_id;
 };
 
-/// As S3 lists, in the order of the keys' bytes, in flat and tree buckets alike.
+/// As S3 lists, in the order of the keys' bytes, in flat and tree buckets alike. A page that needs
+/// the contents of a directory which the caller may not list fails with AccessDenied, since a
+/// client would take a shorter listing for complete.
 Task<FileResult<Listing>> List(Metadata* metadata, const ListRequest* request);
 /// The entries of a tree's directory by their names, which end with '/' for directories. A file is
 /// listed as one entry without a name. Errors: as Stat.

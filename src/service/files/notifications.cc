@@ -82,10 +82,13 @@ std::string DestinationName(const PendingEvent& event) {
   return fmt::format("{} {}", event.to_sns() ? "SNS topic" : "stream", event.destination());
 }
 
-/// Whether the author of its rule still has the grants with which it configured the rule.
+/// Whether the author of its rule still has the grants with which it configured the rule. A rule
+/// from before authentication belongs to root, the one user that enabling it requires.
 bool IsEventPermitted(node::AccessControl& control, const PendingEvent& event) {
-  if (!control.on() || !event.has_author()) return true;
-  const auto author = access::FindPrincipal(control.users(), event.author().id());
+  if (!control.on()) return true;
+  const auto author = event.has_author()
+                          ? access::FindPrincipal(control.users(), event.author().id())
+                          : access::FindPrincipal(control.users(), access::kRoot);
   if (!author || author->user == nullptr) return false;
   const access::Rights* const rights =
       control.RightsOf({std::string(author->name), author->user->since});

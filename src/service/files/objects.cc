@@ -39,7 +39,12 @@ Task<FileResult<Entry>> LocateVersion(Metadata* metadata, const Path* path, std:
     COT_CO_ASSIGN(entry.object, co_await FindNoncurrent(metadata, prefix, std::move(version)));
     if (entry.object) entry.row = prefix + SequenceId(entry.object->sequence());
   }
-  if (path->guard) COT_CO_TRY(path->guard(entry.bucket, entry.visible()));
+  FileStatus guarded;
+  if (path->guard) guarded = path->guard(entry.bucket, entry.visible());
+  // A guard may report a missing key, which a closed directory must not reveal.
+  if (guarded || guarded.error().code == kNoSuchKey)
+    COT_CO_TRY(co_await CheckPermissions(metadata, path, &entry));
+  COT_CO_TRY(guarded);
   co_return entry;
 }
 
@@ -115,6 +120,7 @@ Task<FileResult<Object>> Install(Metadata* metadata, const Entry* entry, std::st
     object.set_directory(entry->object ? entry->object->directory() : metadata->service.NewId());
   }
   SetNewAttributes(*entry, object);
+  if (!IsWorldReadable(object)) COT_CO_TRY(NotePrivateEntry(*metadata, entry->bucket));
   const std::string prefix = KeyPrefix(Table::kVersions, entry->bucket.name(), key);
   COT_CO_ASSIGN(const std::uint64_t last, co_await RetireCurrent(metadata, entry, prefix));
   // The random digits keep a version from getting the ID of one that was deleted a moment ago.

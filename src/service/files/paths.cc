@@ -20,9 +20,7 @@ Task<FileStatus> WalkTree(Metadata* metadata, const Path* path, bool create_pare
   entry->object.reset();
   if (const FileStatus valid = CheckPath(key); !valid)
     co_return create_parents ? valid : FileStatus();
-  entry->object.emplace().set_directory(entry->bucket.root());
-  entry->object->set_modified_ms(entry->bucket.created_ms());
-  *entry->object->mutable_attributes() = entry->bucket.root_attributes();
+  entry->object = RootDirectoryOf(entry->bucket);
   while (!key.empty()) {
     if (!entry->object && !create_parents) {
       *entry = {.bucket = std::move(entry->bucket), .ancestors = std::move(entry->ancestors)};
@@ -36,7 +34,7 @@ Task<FileStatus> WalkTree(Metadata* metadata, const Path* path, bool create_pare
       parent.set_modified_ms(metadata->now_ms);
       SetParentAttributes(*path, *entry, parent);
       COT_CO_TRY(metadata->Put(entry->row, parent));
-    } else if (entry->bucket.enforces_permissions()) {
+    } else {
       entry->ancestors.push_back(EffectiveAttributes(*entry->object));
     }
     const char* const suffix = key.contains('/') ? "/" : "";
@@ -66,6 +64,14 @@ Task<FileStatus> PutAlone(Metadata* metadata, std::string row, Object object) {
 
 }  // namespace
 
+Object RootDirectoryOf(const Bucket& bucket) {
+  Object root;
+  root.set_directory(bucket.root());
+  root.set_modified_ms(bucket.created_ms());
+  *root.mutable_attributes() = bucket.root_attributes();
+  return root;
+}
+
 Task<FileResult<Bucket>> LoadBucket(Metadata* metadata, const Path* path) {
   COT_CO_ASSIGN(auto bucket, co_await metadata->Get<Bucket>(RowKey(Table::kBuckets, path->bucket)));
   if (!bucket) co_return NoSuchBucket();
@@ -85,7 +91,7 @@ Task<FileResult<Entry>> Locate(Metadata* metadata, const Path* path, bool create
   FileStatus walked;
   if (entry.is_tree()) walked = co_await WalkTree(metadata, path, create_parents, &entry);
   if (path->guard) COT_CO_TRY(path->guard(entry.bucket, walked ? entry.visible() : nullptr));
-  if (entry.bucket.enforces_permissions() && (walked || !walked.error().cause))
+  if (entry.is_tree() && (walked || !walked.error().cause))
     COT_CO_TRY(co_await CheckPermissions(metadata, path, &entry));
   COT_CO_TRY(walked);
   co_return entry;
@@ -130,13 +136,16 @@ Task<FileStatus> Unlink(Metadata* metadata, const Path* path, bool recursive) {
 // cycle.
 Task<FileStatus> Rename(Metadata* metadata, const Path* from, const Path* to,
                         RenameOptions options) {
-  COT_CO_ASSIGN(Entry source, co_await Stat(metadata, from));
+  const bool within = from->bucket == to->bucket;
+  Path origin = *from;
+  origin.needs = {.unlinks = true, .exports = !within};
+  COT_CO_ASSIGN(Entry source, co_await Stat(metadata, &origin));
   const bool is_directory = !source.object->directory().empty();
   const auto spelled = [is_directory](const std::string& key) {
     return key.ends_with('/') == is_directory ? key : NamesakeOf(key);
   };
-  const Path target{to->bucket, spelled(to->key), to->guard, to->caller, to->needs};
-  const bool within = from->bucket == to->bucket;
+  const PathAccess arrives{.creates = true, .unlinks = options.replace};
+  const Path target{to->bucket, spelled(to->key), to->guard, to->caller, arrives};
   const bool same = within && target.key == spelled(from->key);
   if (from->key.empty() || to->key.empty() || target.key.empty() ||
       (within && is_directory && !same && target.key.starts_with(spelled(from->key)))) {
@@ -154,8 +163,10 @@ Task<FileStatus> Rename(Metadata* metadata, const Path* from, const Path* to,
     COT_CO_TRY(co_await CheckNoChildren(metadata, &there));
     COT_CO_TRY(metadata->Discard(there.row, *there.object));
   }
-  if (!within)
+  if (!within) {
     COT_CO_TRY(co_await MoveToBucket(metadata, &source.bucket, &there.bucket, &*source.object));
+    if (!source.bucket.world_readable()) COT_CO_TRY(NotePrivateEntry(*metadata, there.bucket));
+  }
   if (COT_FILES_MUTANT(kRenameInTwoSteps))
     COT_CO_TRY(co_await Transact(&metadata->service, PutAlone, there.row, *source.object));
   COT_CO_TRY(metadata->rows.Remove(source.row));

@@ -12,8 +12,8 @@ namespace coterie::files {
 
 struct Caller;
 
-/// What an operation needs in a bucket that enforces permissions, besides the execute permission on
-/// each directory above its path.
+/// What an operation needs in a tree bucket, besides the execute permission on each directory above
+/// its path.
 struct PathAccess {
   static constexpr std::uint32_t kRead = 4;
   static constexpr std::uint32_t kWrite = 2;
@@ -22,8 +22,10 @@ struct PathAccess {
   std::uint32_t file = 0;       ///< the bits that it needs if the path is a file
   std::uint32_t directory = 0;  ///< the same for a directory
   bool creates = false;
+  bool appends = false;  ///< it keeps a file that exists, and so does not change its directory
   bool unlinks = false;
   bool recursive = false;  ///< it also unlinks everything below the path
+  bool exports = false;    ///< it moves the path, and everything below it, to another bucket
   bool owner_only = false;
   bool superuser_only = false;
   /// For the parents that it creates; nullopt: that of the last existing directory.
@@ -48,13 +50,16 @@ struct Entry {
   std::optional<Object> object;
   /// In a tree: the directory with the name of this file, or the file with that of this directory.
   std::optional<Object> namesake;
-  /// If the bucket enforces permissions: those of the existing directories above it, root first.
+  /// In a tree: the effective attributes of the existing directories above it, root first.
   std::vector<FileAttributes> ancestors{};
 
   bool is_tree() const { return !bucket.root().empty(); }
   /// Null: S3's clients see none.
   const Object* visible() const { return object && !object->implicit() ? &*object : nullptr; }
 };
+
+/// Requires: the bucket is a tree.
+Object RootDirectoryOf(const Bucket& bucket);
 
 /// Errors: NoSuchBucket, and those of the guard.
 Task<FileResult<Bucket>> LoadBucket(Metadata* metadata, const Path* path);

@@ -1,5 +1,6 @@
 #pragma once
 
+#include <map>
 #include <string>
 #include <vector>
 
@@ -20,6 +21,7 @@ Task<FileResult<Object>> UploadPart(Service* service, const Path* path, std::str
 struct Parts {
   Object upload;
   std::vector<Object> parts;  ///< each has one blob, with its number
+  Bucket bucket{};
 };
 Task<FileResult<Parts>> ListParts(Metadata* metadata, const Path* path, std::string upload,
                                   std::uint32_t after, std::uint32_t limit);
@@ -39,6 +41,12 @@ struct Completion {
 /// Copies no data, and can be repeated. Also InvalidPart, InvalidPartOrder, EntityTooSmall,
 /// BadDigest.
 Task<FileResult<Object>> CompleteUpload(Metadata* metadata, const Completion* completion);
+/// Reads the chosen parts, to verify checksums of the whole object that do not follow from what is
+/// stored. `stated` has the values by algorithm: each is of all the bytes, or of the parts'
+/// checksums. Also InvalidPart, BadDigest, and the errors of a transfer.
+Task<FileStatus> VerifyUpload(Service* service, const Completion* completion,
+                              std::map<std::string, std::string> stated,
+                              const net::RequestMemory* memory);
 Task<FileStatus> AbortUpload(Metadata* metadata, const Path* path, std::string upload);
 
 }  // namespace coterie::files
