@@ -337,7 +337,7 @@ def one_bucket():
         s3.put_object(Bucket="flat-other", Key="k", Body=b"before")
         rule = {"Status": "Enabled", "Filter": {"Prefix": "tmp/"}, "Expiration": {"Days": 3}}
         s3.put_bucket_lifecycle_configuration(Bucket="flat", LifecycleConfiguration={"Rules": [rule]})
-        statement = {"Effect": "Deny", "Principal": {"AWS": "eve"}, "Action": "s3:GetObject", "Resource": "arn:aws:s3:::flat/*"}
+        statement = {"Effect": "Deny", "Principal": "*", "Action": "s3:PutObjectAcl", "Resource": "arn:aws:s3:::flat/*"}
         s3.put_bucket_policy(Bucket="flat", Policy=json.dumps({"Statement": [statement]}))
         backup = demo.path / "files"
         does(demo, "backup", "create", backup, "--keyspace", "coterie-files")
