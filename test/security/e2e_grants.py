@@ -113,15 +113,19 @@ def each_webhdfs_operation_needs_its_grant(demo):
         ("GET", "/?op=gethomedirectory", ALL),
         ("PUT", "/tree/d/f?op=create&overwrite=true", WRITE),
         ("POST", "/tree/d/f?op=append", WRITE),
-        *(("PUT", f"/tree/d/f?op={edit}", WRITE) for edit in ("setpermission&permission=600", "setowner&owner=x", "settimes&accesstime=1")),
+        *(("PUT", f"/tree/d/f?op={edit}", WRITE) for edit in ("setpermission&permission=600", "setowner&owner={}", "settimes&accesstime=1")),
         ("POST", "/tree/d/f?op=truncate&newlength=0", WRITE),
         ("PUT", "/tree/other?op=mkdirs", WRITE),
         ("PUT", "/bucket?op=mkdirs", ADMIN),
         ("PUT", "/tree/d/f?op=rename&destination=/tree/g", set()),
         ("DELETE", "/tree/d?op=delete&recursive=true", WRITE),
     ]:
-        claim(status("root", "PUT", "/tree/d/f?op=create&overwrite=true") == 201, "the file is written")
-        found = {user: status(user, method, target) for user in GRANTS}
+        found = {}
+        for user in GRANTS:
+            # The user owns the file, so that only its grants decide.
+            claim(status("root", "PUT", "/tree/d/f?op=create&overwrite=true") == 201, "the file is written")
+            claim(status("root", "PUT", f"/tree/d/f?op=setowner&owner={user}") == 200, f"{user} gets it")
+            found[user] = status(user, method, target.format(user))
         claim({user for user, code in found.items() if code != 403} == allowed, f"{target} is for {allowed}", found)
 
 
