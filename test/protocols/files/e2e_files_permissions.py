@@ -1,14 +1,14 @@
 #!/usr/bin/env python3
-"""A tree bucket that enforces HDFS's permissions. The expected results follow HDFS's permission model."""
+"""HDFS's permissions in tree buckets, through each front end. The expected results follow HDFS's permission model."""
 
 import base64
+import hashlib
 import json
 
-from demo_cluster import NETWORK, DemoCluster, claim, does, main, wait_for
-from protocols.files.files_support import code_of, connect, read, send
+from demo_cluster import DemoCluster, claim, does, main
+from protocols.files.files_support import code_of, connect, keys_of, read, send
 
 USERS = ("eve", "bob", "ada")  # ada owns the files, bob is in their group, and eve is neither
-HELD = {"COTERIE_HOLD_VERSION": "11", "COTERIE_REACTORS": "1"}
 DENIED = "AccessControlException"
 METHODS = {"OPEN": "GET", "GET": "GET", "LIST": "GET", "APPEND": "POST", "TRUNCATE": "POST", "CONCAT": "POST", "DELETE": "DELETE"}
 TREE = {"": "MKDIRS", "d": "MKDIRS", "d/f": "CREATE", "d/sub": "MKDIRS", "d/sub/f": "CREATE", "e": "MKDIRS", "g": "CREATE"}
@@ -35,7 +35,9 @@ CASES = [
     ("d/f", "RENAME&destination={}/e", {"d": 775, "e": 757}, "ada"),
     ("d/sub", "RENAME&destination={}/moved", {"d": 1777}, "ada"),
     ("g", "RENAME&destination={}/d/f&renameoptions=overwrite", {"d": 1777}, "ada"),
-    ("g", "RENAME&destination=/plain/g", {}, "root"),
+    ("g", "RENAME&destination=/plain/g", {"g": 662}, "bob"),
+    ("d", "RENAME&destination=/plain/d", {"d/sub/f": 622}, "ada"),
+    ("d", "RENAME&destination=/plain/d2", {"d/sub": 773}, "bob"),
     ("g", "CONCAT&sources={}/d/f", {"d/f": 662, "g": 646}, "ada"),
     ("g", "CONCAT&sources={}/d/f", {"d": 775}, "bob"),
     ("g", "SETPERMISSION&permission=600", {}, "ada"),
@@ -43,14 +45,43 @@ CASES = [
     ("g", "SETOWNER&group=others", {}, "root"),
     ("g", "SETOWNER&owner=bob", {}, "root"),
 ]
+# The same for S3's operations, each with its arguments. "{}" is the case's directory.
+S3_CASES = [
+    ("get_object", {"Key": "{}/d/f"}, {"d/f": 640}, "bob"),
+    ("get_object", {"Key": "{}/d/f", "VersionId": "null"}, {"d": 766}, "ada"),
+    ("head_object", {"Key": "{}/d/f"}, {"d/f": 622}, "ada"),
+    ("get_object_tagging", {"Key": "{}/d/f"}, {"d/f": 640}, "bob"),
+    ("get_object_attributes", {"Key": "{}/d/f", "ObjectAttributes": ["ETag"]}, {"d/f": 600}, "ada"),
+    ("put_object", {"Key": "{}/d/f"}, {"d/f": 664}, "bob"),
+    ("put_object", {"Key": "{}/d/new/f"}, {"d": 755}, "ada"),
+    ("put_object", {"Key": "{}/d/sub/"}, {"d/sub": 775}, "bob"),
+    ("put_object", {"Key": "{}/d/f", "WriteOffsetBytes": 0, "Body": b"x"}, {"d/f": 624, "d": 111}, "bob"),
+    ("put_object_tagging", {"Key": "{}/d/f", "Tagging": {"TagSet": []}}, {"d/f": 664, "d": 111}, "bob"),
+    ("copy_object", {"Key": "{}/copy", "CopySource": "lake/{}/d/f"}, {"d/f": 640}, "bob"),
+    ("copy_object", {"Key": "{}/d/f", "CopySource": "lake/{}/g"}, {"d/f": 644}, "ada"),
+    ("create_multipart_upload", {"Key": "{}/d/new"}, {"d": 775}, "bob"),
+    ("delete_object", {"Key": "{}/d/f"}, {"d": 775, "d/f": 0}, "bob"),
+    ("delete_object", {"Key": "{}/d/f", "VersionId": "null"}, {"d": 1777}, "ada"),
+    ("rename_object", {"Key": "{}/e/f", "RenameSource": "{}/d/f"}, {"d": 775, "e": 757}, "ada"),
+    ("rename_object", {"Key": "{}/d/f", "RenameSource": "{}/g"}, {"d": 1777}, "ada"),
+    ("list_objects_v2", {"Prefix": "{}/d/", "Delimiter": "/"}, {"d": 751}, "bob"),
+    ("list_objects_v2", {"Prefix": "{}/d/sub/"}, {"d": 110}, "bob"),
+    ("list_objects_v2", {"Prefix": "{}/d/", "Delimiter": "/"}, {"d/sub": 0}, "eve"),
+    ("list_objects_v2", {"Prefix": "{}/", "StartAfter": "{}/d/sub/a"}, {"d/sub": 711}, "ada"),
+    ("list_object_versions", {"Prefix": "{}/"}, {"d/sub": 750}, "bob"),
+]
+S3 = {}
+
+
+def login_of(user):
+    return {"Authorization": "Basic " + base64.b64encode(f"{user}:secret".encode()).decode()}
 
 
 def hdfs(demo, user, path, operation):
     """The name of the exception, or the response."""
     method = next((method for prefix, method in METHODS.items() if operation.startswith(prefix)), "PUT")
     body = b"x" if operation == "APPEND" else None
-    login = {"Authorization": "Basic " + base64.b64encode(f"{user}:secret".encode()).decode()}
-    status, text, _ = send(demo, method, f"/webhdfs/v1{path}?data=true&op={operation}", body, login, port=9870)
+    status, text, _ = send(demo, method, f"/webhdfs/v1{path}?data=true&op={operation}", body, login_of(user), port=9870)
     return json.loads(text)["RemoteException"]["exception"] if status >= 400 else json.loads(text or "{}")
 
 
@@ -63,17 +94,10 @@ def shown(demo, path):
     return "{owner} {group} {permission}".format(**hdfs(demo, "root", path, "GETFILESTATUS")["FileStatus"])
 
 
-def enforcement_waits_for_version_12_and_authentication(demo):
-    create = ("fs", "mb", "s3://lake", "--tree", "--permissions", "enforced")
-    claim("version 12" in demo.coterie(*create).err, "older nodes would not enforce it")
-    does(demo, "upgrade", "finalize")
-    wait_for("version 12 is active", lambda: json.loads(send(demo, "GET", "/status", port=7070)[1])["active_version"] >= 12)
-    claim("no effect" in does(demo, *create), "it warns while authentication is off")
-    claim("tree bucket" in demo.coterie("fs", "mb", "s3://flat", "--permissions", "enforced").err, "a flat bucket has none")
-    claim("no effect" not in does(demo, "fs", "mb", "s3://plain", "--tree"), "a bucket without rules has no warning")
-    deny = {"Effect": "Deny", "Principal": "*", "Action": "s3:GetObject", "Resource": "arn:aws:s3:::plain/secret"}
-    headers = send(demo, "PUT", "/plain?policy", json.dumps({"Statement": deny}))[2]
-    claim("no effect" in headers["x-amz-coterie-warning"] and "no effect" in does(demo, "fs", "explain", "s3://plain"), "a policy has")
+def users_are_created(demo):
+    does(demo, "fs", "mb", "s3://plain", "--tree")
+    connect(demo).put_object(Bucket="plain", Key="early/k")
+    succeeds(demo, "anybody", "/lake", "MKDIRS")
     does(demo, "role", "add", "staff")
     for user in ("root", *USERS):
         does(demo, "user", "add", user, "--new-password-file", "-", stdin="secret\n")
@@ -83,15 +107,21 @@ def enforcement_waits_for_version_12_and_authentication(demo):
     does(demo, "auth", "enable")
     demo.environment.update(COTERIE_USER="root", COTERIE_PASSWORD="secret")
     succeeds(demo, "root", "/lake", "SETOWNER&owner=ada&group=staff")
+    for user in ("root", *USERS):
+        S3[user] = connect(demo, key=tuple(json.loads(does(demo, "fs", "access-key", "--user", user, "--output", "json")).values()))
+
+
+def create_tree(demo, top, permissions):
+    for name, create in TREE.items():
+        succeeds(demo, "ada", f"{top}/{name}", f"{create}&permission=777")
+    for name, bits in permissions.items():
+        succeeds(demo, "root", f"{top}/{name}", f"SETPERMISSION&permission={bits}")
 
 
 def each_operation_needs_its_permissions(demo):
     for number, (path, operation, permissions, allowed) in enumerate(CASES):
         top = f"/lake/{number}"
-        for name, create in TREE.items():
-            succeeds(demo, "ada", f"{top}/{name}", f"{create}&permission=777")
-        for name, bits in permissions.items():
-            succeeds(demo, "root", f"{top}/{name}", f"SETPERMISSION&permission={bits}")
+        create_tree(demo, top, permissions)
         request = (f"{top}/{path}", operation.format(top))
         for user in USERS[: (*USERS, "root").index(allowed)]:
             result = hdfs(demo, user, *request)
@@ -110,38 +140,86 @@ def new_entries_get_their_attributes(demo):
     claim(hdfs(demo, "eve", "/lake/private/no/such", "GETFILESTATUS") == DENIED, "a closed directory hides what it lacks")
 
 
-def a_restore_needs_version_12(demo):
+def each_s3_operation_needs_its_permissions(demo):
+    for number, (operation, given, permissions, allowed) in enumerate(S3_CASES):
+        create_tree(demo, f"/lake/s{number}", permissions)
+        arguments = {name: value.format(f"s{number}") if isinstance(value, str) else value for name, value in given.items()}
+        for user in USERS[: USERS.index(allowed) + 1]:
+            code = code_of(getattr(S3[user], operation), Bucket="lake", **arguments)
+            expected = (None,) if user == allowed else ("AccessDenied", "403")
+            claim(code in expected, f"{operation} {arguments} with {permissions} gives {user} {expected[0]}", code)
+
+
+def s3_objects_get_the_permission_of_their_directory(demo):
+    for bits, expected in {700: 600, 770: 660, 755: 644, 777: 666, 1777: 644}.items():
+        succeeds(demo, "ada", f"/lake/with{bits}", f"MKDIRS&permission={bits}")
+        S3["ada"].put_object(Bucket="lake", Key=f"with{bits}/k")
+        found = shown(demo, f"/lake/with{bits}/k")
+        claim(found == f"ada staff {expected}", f"an object in a directory with {bits} has {expected}", found)
+    succeeds(demo, "ada", "/lake/with777/kept", "CREATE&permission=660")
+    S3["bob"].put_object(Bucket="lake", Key="with777/kept")
+    claim(shown(demo, "/lake/with777/kept") == "ada staff 660", "an object keeps the owner and permission of the one it replaces")
+
+
+def grants_alone_decide_where_nothing_is_restricted(demo):
+    for user in USERS:
+        for key in ("early/k", "shared/k", f"shared/{user}/k"):
+            S3[user].put_object(Bucket="plain", Key=key, Body=user.encode())
+    claim(len(keys_of(S3["eve"], "plain", Prefix="shared/")) == 4 and read(S3["eve"], "plain", "shared/k") == b"ada", "users share objects")
+    does(demo, "fs", "mv", "-r", "s3://plain/shared/ada", "s3://plain/shared/moved", "--user", "eve")
+    does(demo, "fs", "rm", "-r", "s3://plain/shared", "--user", "eve")
+
+
+def listings_reveal_nothing_private(demo):
+    ada, eve, at = S3["ada"], S3["eve"], {"Bucket": "lake"}
+    create_tree(demo, "/lake/seen", {"d": 700, "e": 1777, "g": 600})
+    ada.put_object(**at, Key="seen/g", Body=b"1234")
+    pages = eve.get_paginator("list_objects_v2").paginate(**at, Prefix="seen/", Delimiter="/", PaginationConfig={"PageSize": 1})
+    listed = pages.build_full_result()
+    claim([one["Prefix"] for one in listed["CommonPrefixes"]] == ["seen/d/", "seen/e/"], "a closed directory is listed by name", listed)
+    digest = hashlib.md5(b"1234").hexdigest()
+    claim(digest not in str(listed) and digest in str(ada.list_objects(**at, Prefix="seen/g")), "only a reader gets a file's MD5")
+    claim([code_of(read, s3, "lake", "seen/d/none") for s3 in (eve, ada)] == ["AccessDenied", "NoSuchKey"], "it hides what it lacks")
+    uploads = {key: ada.create_multipart_upload(**at, Key=key)["UploadId"] for key in ("seen/d/upload", "seen/e/upload")}
+    found = [[one["Key"] for one in s3.list_multipart_uploads(**at, Prefix="seen/")["Uploads"]] for s3 in (eve, ada)]
+    claim(found == [["seen/e/upload"], list(uploads)], "and its uploads", found)
+    for key, upload in uploads.items():
+        codes = [code_of(s3.upload_part, **at, Key=key, UploadId=upload, PartNumber=1) for s3 in (eve, ada)]
+        claim(codes == ["AccessDenied", None], f"only its owner adds a part to {key}", codes)
+    errors = eve.delete_objects(**at, Delete={"Objects": [{"Key": "seen/d/f"}]})["Errors"]
+    claim([one["Code"] for one in errors] == ["AccessDenied"], "a delete of several checks each", errors)
+
+
+def the_cli_and_the_console_check_them(demo):
+    create_tree(demo, "/lake/tools", {"d": 700, "g": 600})
+    for method, route in (("GET", "/object?key=tools/g"), ("GET", "?prefix=tools/d/"), ("POST", "/object?key=tools/g&replace=1"),
+                          ("POST", "/uploads?key=tools/d/new")):
+        found = [send(demo, method, f"/buckets/lake{route}", None, login_of(user), 7070)[0] for user in ("eve", "ada")]
+        claim(found == [403, 200], f"{method} {route} is only for the owner", found)
+    for command in (("cp", "s3://lake/tools/g", demo.path / "g"), ("du", "s3://lake/tools"), ("rm", "-r", "s3://lake/tools/d")):
+        refused = demo.coterie("fs", *command, "--user", "eve")
+        claim(refused.code != 0 and "Permission denied" in refused.err, f"{command} is refused", refused)
+        does(demo, "fs", *command, "--user", "ada")
+
+
+def a_restore_keeps_them(demo):
+    succeeds(demo, "ada", "/plain/own", "CREATE&permission=600")
     does(demo, "backup", "create", demo.path / "backup", "--keyspace", "coterie-files")
-    with DemoCluster(nodes=1, first_address=f"{NETWORK}.11", environment=HELD) as older:
-        for part in (("--bucket", "lake"), ("--keyspace", "coterie-files")):
-            refused = older.coterie("backup", "restore", demo.path / "backup", *part)
-            claim(refused.code != 0 and "enforces permissions" in refused.err, f"a restore with {part} is refused", refused)
-
-
-def s3_does_not_bypass_them(demo):
-    succeeds(demo, "ada", "/lake/own", "CREATE&permission=600")
-    eve, root = (
-        connect(demo, key=tuple(json.loads(does(demo, "fs", "access-key", "--user", user, "--output", "json")).values()))
-        for user in ("eve", "root")
-    )
-    codes = {
-        code_of(read, eve, "lake", "own"),
-        code_of(eve.list_objects_v2, Bucket="lake"),
-        code_of(eve.put_object, Bucket="lake", Key="own"),
-        code_of(eve.copy_object, Bucket="plain", Key="copy", CopySource="lake/own"),
-    }
-    claim(codes == {"AccessDenied"} and read(root, "lake", "own") == b"", "S3 is only for superusers", codes)
-    does(demo, "fs", "alter", "s3://lake", "--permissions", "stored")
-    succeeds(demo, "eve", "/lake/own", "OPEN")
-    claim(read(eve, "lake", "own") == b"", "without enforcement, grants decide")
+    does(demo, "backup", "restore", demo.path / "backup", "--bucket", "plain", "--as", "plain-copy")
+    codes = [code_of(read, S3[user], "plain-copy", "own") for user in ("eve", "ada")]
+    claim(codes == ["AccessDenied", None], "a restored file is only for its owner", codes)
 
 
 if __name__ == "__main__":
     main(
-        enforcement_waits_for_version_12_and_authentication,
+        users_are_created,
         each_operation_needs_its_permissions,
         new_entries_get_their_attributes,
-        a_restore_needs_version_12,
-        s3_does_not_bypass_them,
-        cluster=DemoCluster(nodes=1, environment=HELD),
+        each_s3_operation_needs_its_permissions,
+        s3_objects_get_the_permission_of_their_directory,
+        grants_alone_decide_where_nothing_is_restricted,
+        listings_reveal_nothing_private,
+        the_cli_and_the_console_check_them,
+        a_restore_keeps_them,
+        cluster=DemoCluster(nodes=1, environment={"COTERIE_REACTORS": "1"}),
     )

@@ -5,13 +5,15 @@ import base64
 import hashlib
 import json
 import subprocess
+import time
+import urllib.parse
 import urllib.request
 import uuid
 
 import psycopg2
 
 from demo_cluster import DemoCluster, claim, does, main, wait_for
-from protocols.files.files_support import code_of, connect, keys_of, send, url_of
+from protocols.files.files_support import MIB, code_of, connect, keys_of, noise, send, url_of
 
 KEYS = {}
 GRANTS = {"ungranted": None, "reader": "read", "writer": "write", "manager": "admin", "bob": "read,write"}
@@ -22,36 +24,61 @@ def error_of(demo, *request):
     return None if status < 300 else text.decode().split("<Code>")[1].split("<")[0]
 
 
+# As the xxHash library computes them.
+XXHASHES = {
+    ("xxhash64", b"abc"): "44bc2cf5ad770999",
+    ("xxhash3", b"abc"): "78af5f94892f3950",
+    ("xxhash128", b"abc"): "06b05ab6733a618578af5f94892f3950",
+}
+
+
 def digest(algorithm, data):
+    if algorithm.startswith("xxhash"):
+        known = bytes.fromhex(XXHASHES[algorithm, b"abc"])
+        return base64.b64encode(known if data == b"abc" else known[::-1]).decode()
     return base64.b64encode(hashlib.new(algorithm, data).digest()).decode()
 
 
 def stated_checksums_are_verified(demo):
     s3 = connect(demo)
     s3.create_bucket(Bucket="sums")
-    for algorithm in ("md5", "sha1", "sha256", "sha512"):
+    for algorithm in ("md5", "sha1", "sha256", "sha512", "xxhash3", "xxhash64", "xxhash128"):
         name = f"x-amz-checksum-{algorithm}"
         trailer = {"x-amz-content-sha256": "STREAMING-UNSIGNED-PAYLOAD-TRAILER", "x-amz-trailer": name}
         for key, stated, error in (("good", b"abc", None), ("bad", b"abd", "BadDigest")):
             chunked = f"3\r\nabc\r\n0\r\n{name}:{digest(algorithm, stated)}\r\n\r\n"
             claim(error_of(demo, "PUT", f"/sums/{key}", b"abc", {name: digest(algorithm, stated)}) == error, f"{name} gives {error}")
             claim(error_of(demo, "PUT", f"/sums/{key}", chunked, trailer) == error, f"{name} in a trailer gives {error}")
+            query = urllib.parse.urlencode({name: digest(algorithm, stated)})
+            claim(error_of(demo, "PUT", f"/sums/{key}?{query}", b"abc") == error, f"{name} in the query gives {error}")
+    claim(error_of(demo, "PUT", "/sums/good?x-amz-checksum-crc32=AAAAAA%3D%3D", b"abc") is None, "SDKs presign that of an empty body")
     both = {"content-md5": digest("md5", b"abc"), "x-amz-checksum-md5": digest("md5", b"abd")}
     claim(error_of(demo, "PUT", "/sums/bad", b"abc", both) == "BadDigest", "two MD5 checksums are both checked")
     claim(error_of(demo, "PUT", "/sums/bad", b"abc", {"x-amz-checksum-crc8": "AA=="}) == "NotImplemented", "one that S3 lacks is refused")
-    status, _, headers = send(demo, "PUT", "/sums/good", b"abc", {"x-amz-checksum-xxhash64": "RLws9a13CZk="})
-    claim(status == 200 and "xxhash64 is not verified" in headers["x-amz-coterie-warning"], "XXHash gives a warning", headers)
     target = "/sums/parts?uploadId=" + s3.create_multipart_upload(Bucket="sums", Key="parts")["UploadId"]
     etag = send(demo, "PUT", target + "&partNumber=1", b"abc")[2]["etag"]
     parts = f"<CompleteMultipartUpload><Part><PartNumber>1</PartNumber><ETag>{etag}</ETag></Part></CompleteMultipartUpload>"
     for headers, error in [
         ({"x-amz-mp-object-size": "99"}, "InvalidRequest"),
         ({"x-amz-mp-object-size": "three"}, "InvalidRequest"),
+        *(({f"x-amz-checksum-{name}": digest(name, b"abd")}, "BadDigest") for name in ("md5", "sha512", "xxhash3")),
+        ({"x-amz-mp-object-size": "3", "x-amz-checksum-xxhash3": digest("xxhash3", b"abc")}, None),
     ]:
         claim(error_of(demo, "POST", target, parts, headers) == error, f"completing with {headers} gives {error}")
-    status, _, headers = send(demo, "POST", target, parts, {"x-amz-mp-object-size": "3", "x-amz-checksum-sha512": digest("sha512", b"abc")})
-    claim(status == 200 and "sha512 is not verified" in headers["x-amz-coterie-warning"], "SHA-512 of all parts gives a warning", headers)
     claim(keys_of(s3, "sums") == ["good", "parts"], "no refused upload is visible")
+
+
+def a_checksum_of_several_parts_is_verified(demo):
+    s3, pieces = connect(demo), [noise(5 * MIB), b"end"]
+    composite = digest("md5", b"".join(hashlib.md5(piece).digest() for piece in pieces)) + "-2"
+    for name, value in (("sha512", digest("sha512", b"".join(pieces))), ("md5", composite)):
+        target = "/sums/whole?uploadId=" + s3.create_multipart_upload(Bucket="sums", Key="whole")["UploadId"]
+        etags = [send(demo, "PUT", f"{target}&partNumber={number}", piece)[2]["etag"] for number, piece in enumerate(pieces, 1)]
+        parts = [f"<Part><PartNumber>{number}</PartNumber><ETag>{etag}</ETag></Part>" for number, etag in enumerate(etags, 1)]
+        for chosen, error in ((parts[:1], "BadDigest"), (parts[::-1], "InvalidPartOrder"), (parts, None), (parts, None)):
+            document = f"<CompleteMultipartUpload>{''.join(chosen)}</CompleteMultipartUpload>"
+            found = error_of(demo, "POST", target, document, {f"x-amz-checksum-{name}": value})
+            claim(found == error, f"completing {len(chosen)} parts with {name} gives {error}", found)
 
 
 def contradictory_lifecycle_rules_are_refused(demo):
@@ -99,15 +126,33 @@ def a_deny_that_cannot_match_is_refused(demo):
         claim(error_of(demo, "PUT", "/ledger?policy", denial(*statement)) is None, f"{statement} is accepted")
 
 
-def headers_in_the_query_apply_or_warn(demo):
+def a_deny_for_all_needs_no_authentication(demo):
+    s3, at = connect(demo), {"Bucket": "kept"}
+    does(demo, "fs", "mb", "--tree", "kept")
+    does(demo, "user", "add", "early-user", "--new-password-file", "-", stdin="secret\n")
+    s3.put_object(**at, Key="d/k", Body=b"x")
+    for principal, effect, error in (("early-user", "Deny", "MalformedPolicy"), ("000000000000", "Deny", "MalformedPolicy"),
+                                     ("nobody", "Allow", "MalformedPolicy"), ("early-user", "Allow", None), ("*", "Deny", None)):
+        policy = denial(["s3:DeleteObject", "s3:*BucketPolicy"], "kept*", {"AWS": principal}, Effect=effect)
+        claim(code_of(s3.put_bucket_policy, **at, Policy=policy) == error, f"{effect} for {principal} gives {error}")
+    claim(code_of(s3.delete_object, **at, Key="d/k") == "AccessDenied", "S3 cannot delete the object")
+    claim(send(demo, "DELETE", "/webhdfs/v1/kept/d?op=DELETE&recursive=true", port=9870)[0] == 403, "nor WebHDFS its directory")
+    claim(demo.coterie("fs", "rm", "-r", "s3://kept/d").code != 0 and keys_of(s3, "kept") == ["d/k"], "nor the CLI")
+    s3.delete_bucket_policy(**at)
+    claim(code_of(s3.delete_object, **at, Key="d/k") is None, "the policy can always be removed")
+
+
+def headers_in_the_query_apply_or_are_refused(demo):
     send(demo, "PUT", "/copies")
     for key in ("from", "to"):
         send(demo, "PUT", f"/copies/{key}", key)
     send(demo, "PUT", "/copies/to?x-amz-copy-source=copies%2Ffrom")
     claim(error_of(demo, "PUT", "/copies/to?X-Amz-Expected-Bucket-Owner=other", "x") == "AccessDenied", "the owner is checked")
     claim(send(demo, "GET", "/copies/to")[1] == b"from", "the object is copied, and not replaced")
-    status, _, headers = send(demo, "PUT", "/copies/to?x-amz-grant-read=id%3Dbob", "x")
-    claim(status == 200 and "no effect" in headers["x-amz-coterie-warning"], "a grant gives a warning", headers)
+    for query in ("x-amz-grant-read=id%3Dbob", "x-amz-server-side-encryption=AES256", "X-Amz-Server-Side-Encryption=aws%3Akms",
+                  "x-amz-server-side-encryption-customer-algorithm=AES256", "x-amz-website-redirect-location=%2Fa"):
+        claim(error_of(demo, "PUT", f"/copies/new?{query}", "x") == "NotImplemented", f"{query} is refused")
+    claim(error_of(demo, "GET", "/copies/new") == "NoSuchKey", "and nothing is stored")
 
 
 def transfers_copy_tags_or_warn(demo):
@@ -127,11 +172,18 @@ def transfers_copy_tags_or_warn(demo):
     claim(tags("b/k") == tags("c") == {"team": "r + d", "z": "1"}, "existing and new copies get the tags")
 
 
+def notifications_to(queue):
+    return {"QueueConfigurations": [{"QueueArn": f"arn:aws:sqs:coterie:0:{queue}", "Events": ["s3:ObjectCreated:*"]}]}
+
+
 def users_get_keys(demo):
     for user in ("root", *GRANTS):
         does(demo, "user", "add", user, "--new-password-file", "-", stdin="secret\n")
         if GRANTS.get(user):
             does(demo, "user", "grant", user, GRANTS[user], "coterie-files")
+    does(demo, "stream", "create", "early-rule")
+    connect(demo).create_bucket(Bucket="early-rule")
+    connect(demo).put_bucket_notification_configuration(Bucket="early-rule", NotificationConfiguration=notifications_to("early-rule"))
     does(demo, "auth", "enable")
     for user in (*GRANTS, "root"):
         demo.environment.update(COTERIE_USER=user, COTERIE_PASSWORD="secret")
@@ -199,7 +251,6 @@ def every_port_applies_the_same_policy(demo):
         ("interns", {}, 403),
         ("others", {}, 200),
         ("000000000000", {}, 403),
-        ("123456789012", {}, 200),
         ("interns", {"StringNotEquals": {"aws:username": "bob"}}, 200),
         ("*", {"IpAddress": {"aws:SourceIp": "127.0.0.0/8"}}, 403),
         ("*", {"NotIpAddress": {"aws:SourceIp": "127.0.0.0/8"}}, 200),
@@ -214,7 +265,7 @@ def every_port_applies_the_same_policy(demo):
 def a_resource_can_name_the_caller(demo):
     root, clients = connect(demo, key=KEYS["root"]), {user: connect(demo, key=KEYS[user]) for user in ("ungranted", "bob")}
     keys = ["ungranted/k", "ungranted2/k", "bob/k", "x/bob/k"]
-    claim(send(demo, "PUT", "/webhdfs/v1/homes?op=MKDIRS", None, log_in("root"), 9870)[0] == 200, "a tree bucket is created")
+    claim(send(demo, "PUT", "/webhdfs/v1/homes?op=MKDIRS&permission=777", None, log_in("root"), 9870)[0] == 200, "a tree bucket is created")
     for key in keys:
         root.put_object(Bucket="homes", Key=key)
 
@@ -359,6 +410,42 @@ def the_feed_applies_prefixes_to_a_tree(demo):
     check(start, "cd")
 
 
+def a_recursive_delete_is_judged_by_the_policy_of_its_time(demo):
+    root, at = connect(demo, key=KEYS["root"]), {"Bucket": "felled"}
+    does(demo, "fs", "mb", "--tree", "felled")
+    root.put_bucket_policy(**at, Policy=denial("s3:ListBucket", "felled", {"AWS": "bob"}))
+    time.sleep(11)  # an entry that is about as old as its bucket is also checked for another reason
+    start = feed_page(demo, "root", "now")["next"]
+    root.put_object(**at, Key="a/b/c/secret")
+    does(demo, "fs", "rm", "-r", "s3://felled/a")
+    root.delete_bucket_policy(**at)
+    root.put_object(**at, Key="open")
+    wait_for("the entry is collected", lambda: "d secret" in feed_events(demo, "reader", start, "felled"))
+    found = feed_events(demo, "bob", start, "felled")
+    claim(found == ["c open"], "bob sees nothing of the deleted directory", found)
+
+
+def the_feed_withholds_a_tree_with_private_entries(demo):
+    root = connect(demo, key=KEYS["root"])
+    does(demo, "user", "grant", "bob", "admin", "coterie-files", "--prefix", "shy-")
+    for bucket, requests in {
+        "shy-created": ["shy-created/d?op=MKDIRS&permission=750"],
+        "shy-changed": ["shy-changed/d?op=MKDIRS", "shy-changed/d?op=SETPERMISSION&permission=700"],
+        "shy-top": ["shy-top?op=SETPERMISSION&permission=711"],
+        "shy-moved": ["shy-created/d?op=RENAME&destination=/shy-moved/d"],
+        "shy-not": ["shy-not/d?op=MKDIRS", "shy-not/d/f?op=CREATE&data=true"],
+    }.items():
+        does(demo, "fs", "mb", "--tree", bucket)
+        for request in requests:
+            reply = send(demo, "PUT", f"/webhdfs/v1/{request}", None, log_in("root"), 9870)
+            claim(reply[0] < 300, f"{request} succeeds", reply)
+        start = feed_page(demo, "root", "now")["next"]
+        root.put_object(Bucket=bucket, Key="k")
+        found = [feed_events(demo, user, start, bucket) for user in ("reader", "bob")]
+        claim(found == [["c k" if bucket == "shy-not" else "c withheld"], ["c k"]], f"what a reader and a superuser see of {bucket}", found)
+    does(demo, "user", "revoke", "bob", "admin", "coterie-files", "--prefix", "shy-")
+
+
 def positions_in_a_scan_reveal_no_names(demo):
     root = connect(demo, key=KEYS["root"])
     root.create_bucket(Bucket="aa-scanned")
@@ -418,24 +505,25 @@ def kafka_and_views_do_not_bypass_the_feeds_filter(demo):
     claim(send(demo, "POST", "/views", view, log_in("bob"), 7070)[0] == 403, "bob cannot create a view of the feed")
 
 
-def a_principal_that_names_nobody_gives_a_warning(demo):
+def a_principal_that_names_nobody_is_refused(demo):
     root = connect(demo, key=KEYS["root"])
     root.create_bucket(Bucket="named")
     connection = psycopg2.connect(host=demo.nodes["n1"]["address"], user="root", password="secret", dbname="postgres")
     connection.autocommit = True
     connection.cursor().execute("CREATE ROLE guests; CREATE USER carol; CREATE ROLE unnamed")
-    for names, warns in ((["*"], False), (["carol", "gusets"], True), (["carol", "guests"], False)):
-        reply = root.put_bucket_policy(Bucket="named", Policy=denial("s3:GetObject", "named/*", {"AWS": names}))
-        warning = reply["ResponseMetadata"]["HTTPHeaders"].get("x-amz-coterie-warning", "")
-        claim("'gusets'" in warning if warns else not warning, f"a policy for {names} warns: {warns}", warning)
-    allow = {"Effect": "Allow", "Principal": {"AWS": ["carol", "cleo"]}, "Action": "s3:GetObject", "Resource": "arn:aws:s3:::named/*"}
+    for effect, names, error in [
+        ("Deny", ["*", "public", "000000000000"], None),
+        *((effect, ["carol", name], "MalformedPolicy") for effect in ("Deny", "Allow") for name in ("gusets", "123456789012")),
+        *(("Allow", [name], "MalformedPolicy") for name in ("guests", "public", "000000000000")),
+        ("Deny", ["carol", "guests"], None),
+    ]:
+        found = code_of(root.put_bucket_policy, Bucket="named", Policy=denial("s3:GetObject", "named/*", {"AWS": names}, Effect=effect))
+        claim(found == error, f"{effect} for {names} gives {error}", found)
+    allow = {"Effect": "Allow", "Principal": {"AWS": "carol"}, "Action": "s3:GetObject", "Resource": "arn:aws:s3:::named/*"}
     root.put_bucket_policy(Bucket="named", Policy=json.dumps({"Statement": [allow, {**allow, "Effect": "Deny", "Principal": "guests"}]}))
-    connection.cursor().execute("CREATE USER cleo")
-    for name, warns in (("guests", False), ("carol", False), ("cleo", True), ("unnamed", False)):
-        connection.notices.clear()
+    for name in ("guests", "carol", "unnamed"):
         connection.cursor().execute(f"ALTER ROLE {name} RENAME TO {name}2")
-        warning = "".join(connection.notices)
-        claim("Buckets: named." in warning if warns else not warning, f"renaming {name} warns: {warns}", warning)
+    claim(not connection.notices, "no statement stays behind at a rename", connection.notices)
     connection.close()
 
 
@@ -452,25 +540,25 @@ def a_deny_follows_a_rename(demo):
             reply = send(demo, "GET", "/buckets/renamed/object?key=k", None, log_in(user), 7070)
             claim(reply[0] == status, f"{when}, {user} gets {status}", reply)
 
-    sql("CREATE ROLE early ROLE bob; CREATE ROLE bystanders ROLE reader; CREATE USER dora PASSWORD 'secret'")
+    sql("CREATE ROLE early ROLE bob; CREATE ROLE late; CREATE ROLE bystanders ROLE reader; CREATE USER dora PASSWORD 'secret'")
     does(demo, "user", "grant", "dora", "read", "coterie-files")
     check("without a policy", bob=200, dora=200)
     names = ["early", "late", "arn:aws:iam::000000000000:user/dora"]
     policy = denial("s3:GetObject", "renamed/*", {"AWS": names})
     root.put_bucket_policy(**at, Policy=policy)
-    sql("BEGIN; ALTER ROLE bystanders RENAME TO late; ALTER ROLE late RENAME TO later; ROLLBACK")
+    sql("BEGIN; DROP ROLE late; ALTER ROLE bystanders RENAME TO late; ALTER ROLE late RENAME TO later; ROLLBACK")
     check("after a rollback", reader=200)
     claim(root.get_bucket_policy(**at)["Policy"] == policy, "the policy is returned as it was put")
-    sql("CREATE ROLE late ROLE reader")
+    sql("GRANT late TO reader")
     for old, new in (("early", "early1"), ("early1", "early2"), ("late", "late2"), ("dora", "dora2")):
         sql(f"ALTER ROLE {old} RENAME TO {new}")
     check("after the renames", bob=403, reader=403, dora2=403, root=200)
     policy = root.get_bucket_policy(**at)["Policy"]
     shown = json.loads(policy)["Statement"][0]["Principal"]["AWS"]
     claim(sorted(shown) == sorted([*names, "early2", "late2", "dora2"]), "the policy lists the new names too", policy)
-    root.put_bucket_policy(**at, Policy=policy)
+    claim(code_of(root.put_bucket_policy, **at, Policy=policy) == "MalformedPolicy", "the old names cannot be put back")
     sql("REVOKE late2 FROM reader")
-    check("with that policy put back", bob=403, reader=200, dora2=403)
+    check("without the role", bob=403, reader=200, dora2=403)
     connection.close()
 
 
@@ -488,19 +576,18 @@ def an_allow_stays_with_its_user(demo):
             claim(reply[0] == status, f"{when}, {user} gets {status}", reply)
 
     sql("CREATE USER erin PASSWORD 'secret'; CREATE USER finn PASSWORD 'secret'")
-    names = ["erin", "arn:aws:iam::000000000000:user/finn", "gail"]
+    names = ["erin", "arn:aws:iam::000000000000:user/finn"]
     policy = denial("s3:GetObject", "allowed/*", {"AWS": names}).replace("Deny", "Allow")
     root.put_bucket_policy(**at, Policy=policy)
     check("at first", erin=200, finn=200)
     claim(root.get_bucket_policy(**at)["Policy"] == policy, "the policy is returned as it was put")
     sql("ALTER ROLE erin RENAME TO erin2; DROP USER finn")
-    sql("; ".join(f"CREATE USER {name} PASSWORD 'secret'" for name in ("erin", "finn", "gail")))
+    sql("; ".join(f"CREATE USER {name} PASSWORD 'secret'" for name in ("erin", "finn")))
     sql("GRANT erin2 TO finn")
-    check("with the names reused", erin=403, finn=403, erin2=200, gail=200)
+    check("with the names reused", erin=403, finn=403, erin2=200)
     current = root.get_bucket_policy(**at)["Policy"]
     claim('"erin2"' in current and "user/finn (former user " in current, "the policy shows the changes", current)
-    root.put_bucket_policy(**at, Policy=current)
-    check("with that policy put back", erin=403, finn=403, erin2=200, gail=200)
+    claim(code_of(root.put_bucket_policy, **at, Policy=current) == "MalformedPolicy", "a former user cannot be put back")
     root.put_bucket_policy(**at, Policy=policy)
     check("with the first policy put again", erin=200, finn=200, erin2=403)
     connection.close()
@@ -514,7 +601,7 @@ def a_notification_ends_with_its_authors_grant(demo):
         for grant in grants:
             does(demo, "user", "grant", "bob", *grant)
         root.create_bucket(Bucket=name)
-        rules = {"QueueConfigurations": [{"QueueArn": f"arn:aws:sqs:coterie:0:{name}", "Events": ["s3:ObjectCreated:*"]}]}
+        rules = notifications_to(name)
 
         def report(s3, key, name=name, rules=rules):
             s3.put_bucket_notification_configuration(Bucket=name, NotificationConfiguration=rules)
@@ -526,6 +613,28 @@ def a_notification_ends_with_its_authors_grant(demo):
         root.put_object(Bucket=name, Key="revoked.txt")
         report(root, "renewed.txt")
         claim("revoked.txt" not in does(demo, "stream", "consume", name), f"{name}: nothing is sent without the grant")
+
+
+def a_notification_from_before_authentication_is_roots(demo):
+    bob = connect(demo, key=KEYS["bob"])
+    does(demo, "user", "add", "deputy", "--new-password-file", "-", stdin="secret\n")
+    does(demo, "user", "grant", "deputy", "--role", "root")
+    demo.environment.update(COTERIE_USER="deputy")
+    deputy = connect(demo, key=tuple(json.loads(does(demo, "fs", "access-key", "--output", "json")).values()))
+
+    def report(key):
+        bob.put_object(Bucket="early-rule", Key=key)
+        wait_for(f"{key} is reported", lambda: key in does(demo, "stream", "consume", "early-rule"))
+
+    report("enabled.txt")
+    connection = psycopg2.connect(host=demo.nodes["n1"]["address"], user="deputy", password="secret", dbname="postgres")
+    connection.autocommit = True
+    connection.cursor().execute("ALTER ROLE root NOLOGIN")
+    connection.close()
+    bob.put_object(Bucket="early-rule", Key="disabled.txt")
+    deputy.put_bucket_notification_configuration(Bucket="early-rule", NotificationConfiguration=notifications_to("early-rule"))
+    report("renewed.txt")
+    claim("disabled.txt" not in does(demo, "stream", "consume", "early-rule"), "the rule ends with root's login")
 
 
 def each_operation_needs_its_grant(demo):
@@ -576,9 +685,11 @@ def each_operation_needs_its_grant(demo):
 if __name__ == "__main__":
     main(
         stated_checksums_are_verified,
+        a_checksum_of_several_parts_is_verified,
         contradictory_lifecycle_rules_are_refused,
         a_deny_that_cannot_match_is_refused,
-        headers_in_the_query_apply_or_warn,
+        a_deny_for_all_needs_no_authentication,
+        headers_in_the_query_apply_or_are_refused,
         transfers_copy_tags_or_warn,
         users_get_keys,
         a_deny_covers_every_way_to_the_object,
@@ -589,13 +700,16 @@ if __name__ == "__main__":
         the_feed_hides_what_a_user_may_not_list,
         a_deny_outlives_its_bucket_in_the_feed,
         the_feed_applies_prefixes_to_a_tree,
+        a_recursive_delete_is_judged_by_the_policy_of_its_time,
+        the_feed_withholds_a_tree_with_private_entries,
         positions_in_a_scan_reveal_no_names,
         kafka_and_views_do_not_bypass_the_feeds_filter,
-        a_principal_that_names_nobody_gives_a_warning,
+        a_principal_that_names_nobody_is_refused,
         a_deny_follows_a_rename,
         an_allow_stays_with_its_user,
         a_notification_ends_with_its_authors_grant,
         each_operation_needs_its_grant,
         a_resource_can_name_the_caller,
+        a_notification_from_before_authentication_is_roots,
         cluster=DemoCluster(nodes=1),
     )

@@ -300,7 +300,7 @@ def grants_policies_and_permissions_decide(demo):
         bucket.put(key, "1\n")
     deny = {"Effect": "Deny", "Principal": "*", "Action": "s3:GetObject", "Resource": "arn:aws:s3:::guarded/alice/denied"}
     bucket.s3.put_bucket_policy(Bucket="guarded", Policy=json.dumps({"Statement": [deny]}))
-    does(demo, "fs", "mb", "s3://lake", "--tree", "--permissions", "enforced")
+    does(demo, "fs", "mb", "s3://lake", "--tree")
     root = enable_authentication(demo, "alice", "bob")
     root("""CREATE ROLE loaders; GRANT loaders TO bob; CREATE TABLE own (n int); CREATE TABLE hidden (n int); GRANT ALL ON own TO alice;
             GRANT CONNECT ON DATABASE postgres TO alice, bob""")
@@ -325,13 +325,14 @@ def grants_policies_and_permissions_decide(demo):
     root.gives(scan("guarded/other/a"), [(1,)])
     root.fails(scan("guarded/alice/a"), "42501")
     root("RESET ROLE")
+    set_permission(demo, "lake", 755)
     alice.fails("COPY own TO 's3://lake/d/f'", "42501", "not writable")
     set_permission(demo, "lake", 777)
     alice.gives("COPY own TO 's3://lake/d/f'", "COPY 1")
+    set_permission(demo, "lake/d/f", 644)
     bob.gives(scan("lake/d/f"), [(1,)])
     bob.fails("COPY (SELECT 2) TO 's3://lake/d/f'", "42501")
-    bob.fails(scan("lake/d/*"), "42501")
-    root.gives(scan("lake/d/*"), [(1,)])
+    bob.gives(scan("lake/d/*"), [(1,)])
     set_permission(demo, "lake/d/f", 600)
     bob.fails(scan("lake/d/f"), "42501")
     alice.gives(scan("lake/d/f"), [(1,)])
@@ -340,7 +341,10 @@ def grants_policies_and_permissions_decide(demo):
     set_permission(demo, "lake/d/f", 644)
     bob.gives("COPY own FROM 's3://lake/d/f'", "COPY 1")
     set_permission(demo, "lake/d", 700)
-    bob.fails(scan("lake/d/f"), "42501")
+    bob.gives("COPY (SELECT 2) TO 's3://lake/top'", "COPY 1")
+    bob.gives(scan("lake/*"), [(2,)])
+    for path in ("lake/d/f", "lake/d/*", "lake/**"):
+        bob.fails(scan(path), "42501")
     alice.gives(scan("lake/d/f"), [(1,)])
 
 
