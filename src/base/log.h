@@ -12,6 +12,9 @@ enum class LogLevel { kDebug, kInfo, kWarn, kError };
 /// How a line of the log looks: for people, or one JSON object.
 enum class LogFormat { kText, kJson };
 
+/// The module of what Redis scripts log. No other line may have a user's key, value or literal.
+inline constexpr std::string_view kScriptLogModule = "script";
+
 /// A node's log lines: one event a line, `level room: message`. Where they go (stderr with wall
 /// time, a simulation's trace with virtual time) is decided by the World that owns the Logger.
 class Logger {

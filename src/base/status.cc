@@ -104,6 +104,10 @@ std::string HintFor(const Error& error) {
                      helps ? " " : "", hint);
 }
 
+std::string DescribeCode(ErrorCode code) {
+  return fmt::format("{} {}", CodeText(code), InfoOf(code).cause);
+}
+
 std::string Describe(const Error& error) {
   const std::string hint = HintFor(error);
   return fmt::format("{} {} ({}){}{}", CodeText(error.code), CauseOf(error),

@@ -56,6 +56,9 @@ const ErrorInfo* FindError(std::string_view text);
 std::string CodeText(ErrorCode code);
 /// One line for people: "COT-1002 no leader ... (not applied). Hint: ...".
 std::string Describe(const Error& error);
+/// The code and its fixed cause. For the log and for conditions, in place of an error whose message
+/// may quote a key or a value.
+std::string DescribeCode(ErrorCode code);
 
 /// The failure that did not take effect.
 [[gnu::cold]] std::unexpected<Error> Fail(ErrorCode code, std::string message) noexcept;

@@ -35,6 +35,7 @@ void RequestRecord::Note(runtime::World& world, const About& about, std::string_
   waits_.Begin(runtime::Waits::For::kNothing, world.Now());
   runtime::SlowOperation slow;
   slow.door = about.door;
+  slow.verb = about.method;
   slow.words.emplace_back(about.method);
   slow.took = runtime::LatencyOf(waits_, arrived_, world.Now());
   slow.waits = waits_;

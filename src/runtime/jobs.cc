@@ -255,8 +255,7 @@ void JobScheduler::FindStalledJobs() {
     if (still < job.spec_.stall_timeout) continue;
     job.state_ = JobState::kStalled;
     world_.Raise(ConditionKind::kJobStalled, job.ConditionSubject(),
-                 fmt::format("No progress for {} s.{}{}", still / 1s, job.error_.empty() ? "" : " ",
-                             job.error_));
+                 fmt::format("No progress for {} s.", still / 1s));
   }
   world_.executor().Arm(watchdog_, now + kWatchdogInterval);
 }

@@ -73,7 +73,7 @@ struct JobStatus {
   std::uint64_t backlog = 0;
   std::string position;
   Duration since_progress{};  ///< 0 while it is idle
-  std::string error;          ///< of the last step, if that failed
+  std::string error;          ///< of the last step, if that failed; it may quote a value
 };
 
 /// Registers work with the scheduler for as long as it lives. Use RunJob for recurring work, and a

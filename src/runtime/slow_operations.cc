@@ -2,7 +2,6 @@
 
 #include <fmt/format.h>
 
-#include <algorithm>
 #include <chrono>
 #include <iterator>
 #include <utility>
@@ -14,29 +13,7 @@
 namespace coterie::runtime {
 namespace {
 
-/// So much of a request is in its line; all that is kept of it can be asked for.
-constexpr std::size_t kWordsInLine = 2;
-constexpr std::size_t kWordBytesInLine = 64;
-
 double Seconds(Duration duration) { return std::chrono::duration<double>(duration).count(); }
-
-/// The command and its key, in quotes, on one line whatever they are.
-std::string Shown(const std::vector<std::string>& words) {
-  std::string out = "\"";
-  for (std::size_t i = 0; i < std::min(words.size(), kWordsInLine); ++i) {
-    if (i > 0) out += ' ';
-    for (const char c : std::string_view(words[i]).substr(0, kWordBytesInLine)) {
-      const auto byte = static_cast<unsigned char>(c);
-      if (byte < 0x20 || byte == 0x7f) {
-        fmt::format_to(std::back_inserter(out), "\\x{:02x}", byte);
-      } else {
-        if (c == '"' || c == '\\') out += '\\';
-        out += c;
-      }
-    }
-  }
-  return out + '"';
-}
 
 }  // namespace
 
@@ -63,8 +40,8 @@ void SlowOperations::Log(const SlowOperation& operation) {
     lines_ = 0;
   }
   if (++lines_ > kLinesMax) return;
-  std::string line = fmt::format("door={} request={} took={:.3f}s", operation.door,
-                                 Shown(operation.words), Seconds(operation.took));
+  std::string line = fmt::format("id={} door={} request={} took={:.3f}s", operation.id,
+                                 operation.door, operation.verb, Seconds(operation.took));
   for (std::size_t i = 1; i < Waits::kKinds; ++i) {
     const auto what = static_cast<Waits::For>(i);
     const Duration spent = operation.waits.SpentOn(what);

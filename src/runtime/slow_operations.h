@@ -18,6 +18,7 @@ class World;
 /// A request that took long.
 struct SlowOperation {
   std::string door;                ///< "redis"
+  std::string verb{};              ///< for the log, so never a client's text: "get", "UPDATE"
   std::vector<std::string> words;  ///< the method, or the command with its arguments; shortened
   Duration took{};
   Waits waits;
@@ -30,7 +31,8 @@ struct SlowOperation {
 };
 
 /// The slow requests of one process, as its doors note them: the last are kept, and each is a line
-/// in the log, `key=value` throughout, as long as there are few.
+/// in the log, `key=value` throughout, as long as there are few. The log is never encrypted, so a
+/// line has the request's ID in place of its words.
 class SlowOperations {
  public:
   static constexpr std::size_t kKept = 128;

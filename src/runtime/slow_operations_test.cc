@@ -27,10 +27,14 @@ struct OneNode {
 };
 
 SlowOperation Get(std::string key) {
-  return {.door = "redis", .words = {"get", std::move(key)}, .took = 1500ms, .waits = {}};
+  return {.door = "redis",
+          .verb = "get",
+          .words = {"get", std::move(key)},
+          .took = 1500ms,
+          .waits = {}};
 }
 
-// One line tells all of it, `key=value`, and stays one line whatever the client sent.
+// One line tells all of it, `key=value`, and has nothing that the client sent.
 TEST(SlowOperations, AreOneLineEach) {
   OneNode node;
   SlowOperation slow = Get("a \"b\"\n\x01");
@@ -43,7 +47,7 @@ TEST(SlowOperations, AreOneLineEach) {
   node.world->slow().Note(std::move(slow));
   ASSERT_EQ(node.lines.size(), 1U);
   EXPECT_TRUE(node.lines[0].ends_with(
-      "slow: door=redis request=\"get a \\\"b\\\"\\x0a\\x01\" took=1.500s log=0.250s quorum=1.000s "
+      "slow: id=0 door=redis request=get took=1.500s log=0.250s quorum=1.000s "
       "outcome=OK client=10.0.1.1:5000 trace=00-af-b7-01"))
       << node.lines[0];
 }

@@ -239,6 +239,7 @@ int RunNode(node::NodeConfig config, EngineSizes engine) {
   // A terminal that is closed must not end a node.
   std::signal(SIGHUP, SIG_IGN);
   runtime::EndWithAWord();
+  if (node::HasEncryptionKey(config)) runtime::MakeMemoryConfidential();
   runtime::RaiseDescriptorsMax();
   if (const Status enough = CheckAddressSpace(); !enough) return Complain(enough.error());
   if (const Status prepared = PrepareForLargeFiles(); !prepared) return Complain(prepared.error());

@@ -180,7 +180,7 @@ Task<CqlResult<Envelope>> Connection::Execute(Envelope* request,
   // Other statements may hold a password.
   const std::string_view text = prepared == nullptr || verb == "other" ? verb : prepared->text;
   if (world_.slow().IsSlow(took)) {
-    runtime::SlowOperation slow{.door = "cql"};
+    runtime::SlowOperation slow{.door = "cql", .verb = std::string(verb)};
     slow.words = {std::string(utf8::Prefix(text, kSlowTextBytesMax))};
     slow.took = took;
     slow.waits = waits;

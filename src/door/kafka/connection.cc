@@ -266,6 +266,7 @@ void Connection::Record(Request& request) {
   request.waits.Begin(runtime::Waits::For::kNothing, world.Now());
   runtime::SlowOperation slow;
   slow.door = "kafka";
+  slow.verb = api->name;
   slow.words.emplace_back(api->name);
   slow.took = took;
   slow.waits = request.waits;

@@ -11,6 +11,7 @@ namespace coterie::door::postgres {
 
 constexpr std::string_view kDoor = "postgres";
 constexpr std::size_t kTextBytesMax = 1024;  // kept of a slow statement
+constexpr std::size_t kVerbBytesMax = 8;
 
 namespace {
 
@@ -48,6 +49,11 @@ void Records::NoteSlow(const Statement& statement, std::string_view outcome,
   const Duration took = runtime::LatencyOf(waits, statement.begun, world_.Now());
   if (!world_.slow().IsSlow(took) || statement.text.empty()) return;
   runtime::SlowOperation slow{.door = std::string(kDoor)};
+  const std::string start = sql::ToLower(statement.text.substr(0, kVerbBytesMax));
+  const auto starts = [&start](std::string_view word) {
+    return start.starts_with(sql::ToLower(word));
+  };
+  slow.verb = *std::find_if(kWords.begin(), kWords.end() - 1, starts);
   slow.words = {std::string(Shown(statement.text))};
   slow.took = took;
   slow.waits = waits;

@@ -94,6 +94,7 @@ void CommandRecords::Note(const Waited& waited, Duration took, const runtime::Wa
                           std::string_view reply, std::string_view client) {
   runtime::SlowOperation slow;
   slow.door = kDoorName;
+  slow.verb = waited.command->name;
   slow.words.emplace_back(waited.command->name);
   if (!waited.key.empty()) slow.words.push_back(waited.key);
   slow.took = took;

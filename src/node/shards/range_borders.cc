@@ -137,8 +137,8 @@ runtime::Task<Status> RangeBorders::Split(Place place) {
   request.set_passed(true);
   const Instant deadline = host_.world.Now() + kPatience;
   COT_CO_TRY(co_await left->Ask(std::move(request), deadline));
-  host_.world.log().Info("ranges", "shard {}: its keys from '{}' on are shard {}'s",
-                         place.left.value, place.begin, place.right.value);
+  host_.world.log().Info("ranges", "shard {} has split off shard {}", place.left.value,
+                         place.right.value);
   co_return Ok();
 }
 

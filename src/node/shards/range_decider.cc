@@ -208,7 +208,7 @@ runtime::Task<void> RangeDecider::Prepare(RangeStep step, const placement::Shard
 }
 
 void RangeDecider::LogFailure(const std::string& keyspace, const Error& error) const {
-  host_.world.log().Info("ranges", "{}: {}", keyspace, Describe(error));
+  host_.world.log().Info("ranges", "{}: {}", keyspace, DescribeCode(error.code));
 }
 
 }  // namespace coterie::node

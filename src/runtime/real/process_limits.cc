@@ -1,12 +1,14 @@
 #include "runtime/real/process_limits.h"
 
 #include <execinfo.h>
+#include <fcntl.h>
 #include <sys/mman.h>
 #include <sys/resource.h>
 #include <unistd.h>
 
 #include <algorithm>
 #include <array>
+#include <atomic>
 #include <csignal>
 #include <cstring>
 #include <exception>
@@ -133,5 +135,22 @@ void EndWithAWord() {
   std::signal(SIGXFSZ, SIG_IGN);
   std::set_terminate(OnTerminate);
 }
+
+namespace {
+std::atomic<bool> memory_is_confidential = false;
+}  // namespace
+
+void MakeMemoryConfidential() {
+  memory_is_confidential = true;
+  const rlimit none{};
+  ::setrlimit(RLIMIT_CORE, &none);
+  // The kernel ignores that limit if it pipes dumps to a program. This leaves the memory out.
+  const int filter = ::open("/proc/self/coredump_filter", O_WRONLY | O_CLOEXEC);
+  if (filter < 0) return;
+  [[maybe_unused]] const ssize_t written = ::write(filter, "0", 1);
+  ::close(filter);
+}
+
+bool IsMemoryConfidential() { return memory_is_confidential; }
 
 }  // namespace coterie::runtime

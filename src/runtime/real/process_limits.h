@@ -33,4 +33,9 @@ void ExitOnAllocationFailure();
 void EndWithAWord();
 inline constexpr int kCrashExitCode = 70;
 
+/// For a process that encrypts its files: from now on neither a core dump nor the text that a
+/// script logs can put its keys and users' data on a disk in plain text.
+void MakeMemoryConfidential();
+bool IsMemoryConfidential();
+
 }  // namespace coterie::runtime

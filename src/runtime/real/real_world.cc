@@ -49,12 +49,13 @@ Logger::Sink ToStderr(decltype(RealOptions::log_line) line_of) {
   if (!line_of) line_of = TextLine;
   return [line_of = std::move(line_of)](LogLevel level, std::string_view room,
                                         std::string_view message) {
+    if (room == kScriptLogModule && IsMemoryConfidential()) message = "(withheld by encryption)";
     timespec now{};
     ::clock_gettime(CLOCK_REALTIME, &now);
     const std::string date =
         fmt::format("{:%Y-%m-%dT%H:%M:%S}.{:06}Z", fmt::gmtime(now.tv_sec), now.tv_nsec / 1000);
     const std::string line = line_of(date, level, room, message) + '\n';
-    KeepLogLine(room, message, line);
+    if (room != kScriptLogModule) KeepLogLine(line);
     [[maybe_unused]] const ssize_t n = ::write(STDERR_FILENO, line.data(), line.size());
   };
 }

@@ -20,8 +20,7 @@ LogTail& ProcessLogTail() {
 
 }  // namespace
 
-void KeepLogLine(std::string_view module, std::string_view message, std::string_view line) {
-  if (module == "slow" || message.starts_with("script: ")) return;
+void KeepLogLine(std::string_view line) {
   LogTail& tail = ProcessLogTail();
   const std::scoped_lock lock(tail.mutex);
   tail.lines.emplace_back(line);

@@ -10,9 +10,8 @@ namespace coterie::runtime {
 /// collect them wherever stderr goes. Both functions may be called from any thread.
 inline constexpr std::size_t kRecentLogBytesMax = std::size_t{1} << 20;
 
-/// Keeps `line`, which is `message` as it was printed. Slow requests and the output of Redis
-/// scripts are not kept, because they quote clients' data.
-void KeepLogLine(std::string_view module, std::string_view message, std::string_view line);
+/// Keeps a line as it was printed.
+void KeepLogLine(std::string_view line);
 /// The kept lines, oldest first.
 std::string RecentLog();
 

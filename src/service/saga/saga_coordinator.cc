@@ -83,8 +83,8 @@ void SagaCoordinator::Count(const SagaChanged& changed) {
   }
   if (!changed.stuck) return;
   world.metrics().counter(Metric::kSagasStuck).Add();
-  world.log().Warn("saga", "{}/{} is stuck: `coterie saga show` tells where", store_.keyspace(),
-                   instance.id());
+  world.log().Warn("saga", "a saga in {} is stuck; `coterie saga list` names it",
+                   store_.keyspace());
 }
 
 void SagaCoordinator::Follow(SagaChanged changed) {

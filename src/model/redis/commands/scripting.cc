@@ -214,9 +214,9 @@ void Note(Logger& log, int level, std::string_view text) {
   constexpr std::size_t kTextMax = 1024;
   text = utf8::Prefix(text, kTextMax);
   if (level > kNotice) {
-    log.Warn("redis", "script: {}", text);
+    log.Warn(kScriptLogModule, "{}", text);
   } else if (level == kNotice) {
-    log.Info("redis", "script: {}", text);
+    log.Info(kScriptLogModule, "{}", text);
   }
 }
 
