@@ -30,8 +30,8 @@ struct BundleOptions {
   std::string path;
 };
 
-/// None of these routes returns a password, a token, a private key or a stored value. /slow is
-/// absent because it quotes requests.
+/// With `redact=1`, none of these routes returns a password, a token, a private key, or a stored
+/// key or value. /slow is absent because it quotes requests.
 constexpr auto kBundleRoutes = std::to_array<std::pair<const char*, const char*>>({
     {"/status", "status.json"},
     {"/settings", "settings.json"},
@@ -75,7 +75,7 @@ Result<Bundle> CollectBundle(const ClusterChoice& cluster) {
       continue;
     }
     for (const auto& [route, file] : kBundleRoutes) {
-      AdminRequest request{.node = node.admin, .method = "GET", .path = route};
+      AdminRequest request{.node = node.admin, .method = "GET", .path = route, .query = "redact=1"};
       auto body = session->Ask(std::move(request), kBundleTimeout);
       if (!body) record(node, route, body.error());
       if (body) bundle.files[fmt::format("{}/{}", FolderOf(node), file)] = std::move(*body);

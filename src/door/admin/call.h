@@ -13,11 +13,13 @@
 #include "access/grant.h"
 #include "base/text.h"
 #include "door/admin/admin_door.h"
+#include "door/admin/placement_json.h"
 #include "door/admin/query.h"
 #include "door/admin/reply.h"
 #include "door/common/followers.h"
 #include "json/writer.h"
 #include "net/resolver.h"
+#include "node/access/author.h"
 #include "security/scram.h"
 
 namespace coterie::door::admin {
@@ -54,6 +56,7 @@ struct Call {
   std::vector<std::string> arguments{};  ///< the values of the placeholders in the route's path
   std::optional<node::Identity> user{};  ///< nullopt: no authentication, or the directory's owner
   Instant deadline{};
+  bool is_owner = false;  ///< of the data directory
 
   /// The first placeholder: the keyspace, node, stream, group or view.
   const std::string& name() const { return arguments.front(); }
@@ -80,10 +83,14 @@ struct Call {
   }
   /// Empty if it is absent. `key` is in lower case.
   std::string_view Header(std::string_view key) const;
+  /// This client, for the audit log's entries about a change of users.
+  node::Author author() const { return {"admin", request.client, user ? user->user : ""}; }
   /// Null: authentication is disabled. Valid until the next suspension.
   const access::Rights* rights() const;
   /// Checks read permission on keys of the keyspace name(). Error: kPermissionDenied.
   Status PermitReading(const access::Range& keys) const;
+  /// Shown to a client that can read all keys of the keyspace, unless it asks for `?redact=1`.
+  Borders BordersOf(std::string_view keyspace) const;
   /// A handler that streams ends when this changes, so that its client is authorized again.
   std::uint64_t UsersRevision() const;
 

@@ -94,7 +94,7 @@ json::Object NodeJson(const ClusterMap& map, const NodeInfo& node,
        {"health", believed == health.end() ? json::Value() : NodeHealthJson(map, *believed, now)}});
 }
 
-json::Object ShardJson(const ClusterMap& map, const placement::Shard& shard) {
+json::Object ShardJson(const ClusterMap& map, const placement::Shard& shard, Borders borders) {
   json::Array replicas;
   for (const placement::ShardReplica& replica : shard.replicas) {
     replicas.Add({{"node", replica.node.value},
@@ -124,7 +124,7 @@ json::Object ShardJson(const ClusterMap& map, const placement::Shard& shard) {
   const Keyspace* const home = map.KeyspaceOf(shard.id);
   if (home != nullptr && placement::SplitsByHash(home->promise)) {
     out.Add("first_hash", fmt::format("{:016x}", placement::HashOfBound(shard.begin)));
-  } else {
+  } else if (borders == Borders::kShown) {
     out.Add("begin", shard.begin);
   }
   return out;
@@ -160,10 +160,10 @@ json::Object PromiseJson(const keyspace::Promise& promise) {
                   {"on_timeout", ToText(promise.on_timeout)}});
 }
 
-json::Object KeyspaceJson(const ClusterMap& map, const Keyspace& keyspace) {
+json::Object KeyspaceJson(const ClusterMap& map, const Keyspace& keyspace, Borders borders) {
   const keyspace::Promise& promise = keyspace.promise;
   json::Array shards;
-  for (const placement::Shard& shard : keyspace.shards) shards.Add(ShardJson(map, shard));
+  for (const placement::Shard& shard : keyspace.shards) shards.Add(ShardJson(map, shard, borders));
   json::Object out{{"name", promise.name},
                    {"replication", ToText(promise.replication)},
                    {"promise", PromiseJson(promise)},
@@ -171,7 +171,7 @@ json::Object KeyspaceJson(const ClusterMap& map, const Keyspace& keyspace) {
                    {"redis_database",
                     json::Value::Raw(keyspace::RedisDatabaseText(promise.redis_database, "null"))}};
   if (promise.default_replicas) out.Add("default_replicas", true);
-  out.Merge(KeyspacePlacementsJson(map, keyspace));
+  out.Merge(KeyspacePlacementsJson(map, keyspace, borders));
   if (placement::SplitsByHash(promise) && placement::HasSplit(keyspace.shards)) {
     out.Add("initial_shards", promise.shards);
   }
@@ -181,7 +181,8 @@ json::Object KeyspaceJson(const ClusterMap& map, const Keyspace& keyspace) {
 
 json::Object KeyspacesJson(const ClusterMap& map) {
   json::Array keyspaces;
-  for (const auto& [name, keyspace] : map.keyspaces) keyspaces.Add(KeyspaceJson(map, keyspace));
+  for (const auto& [name, keyspace] : map.keyspaces)
+    keyspaces.Add(KeyspaceJson(map, keyspace, Borders::kHidden));
   return {{"version", map.version}, {"keyspaces", keyspaces}};
 }
 

@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "base/status.h"
+#include "door/admin/placement_json.h"
 #include "json/writer.h"
 #include "node/host/failure_detector.h"
 #include "node/kind/appointed.h"
@@ -27,9 +28,10 @@ Result<std::map<std::string, std::string, std::less<>>> ParseTexts(std::string_v
 /// {"replicas":3,"read":1,"write":1,"conflict":"crdt","durability":"quorum-fsync"}; R and W of a
 /// raft or paxos keyspace are its majority. Of a primary one also "ack", "copies", "on_timeout".
 json::Object PromiseJson(const keyspace::Promise& promise);
-/// {"version":7,"keyspaces":[...]}
+/// {"version":7,"keyspaces":[...]}, without borders.
 json::Object KeyspacesJson(const placement::ClusterMap& map);
-json::Object KeyspaceJson(const placement::ClusterMap& map, const placement::Keyspace& keyspace);
+json::Object KeyspaceJson(const placement::ClusterMap& map, const placement::Keyspace& keyspace,
+                          Borders borders);
 
 /// {"etcd":"127.0.0.1:2379",...,"doors":{"etcd":"127.0.0.1:2379",...}}. Older clients read the
 /// first listeners outside of "doors"; `closed` is the value of those that are not open.

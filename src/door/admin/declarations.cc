@@ -39,7 +39,7 @@ namespace {
 /// KeyspaceJson, with "read_level" if one was set.
 json::Object DeclaredJson(const Call& call, const placement::ClusterMap& map,
                           const Keyspace& keyspace) {
-  json::Object out = KeyspaceJson(map, keyspace);
+  json::Object out = KeyspaceJson(map, keyspace, call.BordersOf(keyspace.promise.name));
   const auto read = node::ReadDefaultOf(*call.node.operators().policy(), keyspace.promise.name);
   return read ? out.Add("read_level", ToText(*read)) : out;
 }

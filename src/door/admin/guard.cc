@@ -120,6 +120,16 @@ Status Call::PermitReading(const access::Range& keys) const {
                                       ToText(keys)));
 }
 
+// The data directory's owner, who has no user, and a keyspace's administrator can both back it up.
+Borders Call::BordersOf(std::string_view keyspace) const {
+  if (Query("redact") == "1") return Borders::kHidden;
+  const access::Rights* const held = rights();
+  const bool shown = held == nullptr || is_owner || held->administers() ||
+                     held->AllowsAll(access::kAdmin, keyspace) ||
+                     held->AllowsAll(access::kRead, keyspace);
+  return shown ? Borders::kShown : Borders::kHidden;
+}
+
 std::uint64_t Call::UsersRevision() const {
   return parts.access == nullptr ? 0 : parts.access->users().revision;
 }
@@ -158,6 +168,7 @@ runtime::Task<std::optional<net::HttpResponse>> AdminDoor::Authorize(const Route
   const std::string_view credentials = call->Header("authorization");
   if (credentials.starts_with(kBearer) && owner_.Is(credentials.substr(kBearer.size()))) {
     *user = kOwner;
+    call->is_owner = true;
     const bool for_owner = (route->flags & Route::kForOwner) != 0;
     if (for_owner || (IsRead(request) && scope == kUser)) co_return std::nullopt;
     co_return Refuse(ErrorCode::kPermissionDenied,

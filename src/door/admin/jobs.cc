@@ -18,7 +18,9 @@ constexpr Duration kReactorJobsTimeout = 2s;
 
 using JobList = std::vector<runtime::JobStatus>;
 
-void AddJobsJson(const JobList& jobs, std::size_t reactor, bool all, json::Array& out) {
+void AddJobsJson(const JobList& jobs, std::size_t reactor, const Call& call, json::Array& out) {
+  const bool all = call.Query("all").has_value();
+  const bool redact = call.Query("redact") == "1";
   for (const runtime::JobStatus& job : jobs) {
     if (!all && job.state == runtime::JobState::kIdle && job.backlog == 0) continue;
     out.Add({{"job", NameOf(job.kind)},
@@ -30,18 +32,18 @@ void AddJobsJson(const JobList& jobs, std::size_t reactor, bool all, json::Array
              {"backlog", job.backlog},
              {"position", job.position},
              {"since_progress_ms", job.since_progress / 1ms},
-             {"error", job.error}});
+             // An error begins with its code, and the rest may quote a value.
+             {"error", redact ? job.error.substr(0, job.error.find(' ')) : job.error}});
   }
 }
 
 }  // namespace
 
 AsyncResponse ListJobs(Call* call) {
-  const bool all = call->Query("all").has_value();
   runtime::World& world = call->node.world();
   json::Array jobs;
   json::Array silent;
-  AddJobsJson(world.jobs().List(), 0, all, jobs);
+  AddJobsJson(world.jobs().List(), 0, *call, jobs);
   const node::Lanes* const lanes = call->parts.lanes;
   for (std::size_t i = 1; lanes != nullptr && i < lanes->reactors().size(); ++i) {
     runtime::Lane* const lane = lanes->reactors()[i].lane;
@@ -50,7 +52,7 @@ AsyncResponse ListJobs(Call* call) {
         lanes->reactors().front().lane, lane, world.Now() + kReactorJobsTimeout,
         [lane] { return runtime::Ready<JobList>(lane->world().jobs().List()); });
     if (listed) {
-      AddJobsJson(*listed, i, all, jobs);
+      AddJobsJson(*listed, i, *call, jobs);
     } else {
       silent.Add(i);
     }

@@ -125,7 +125,11 @@ bool OnlyReads(const std::string& request) {
 }  // namespace
 
 AsyncResponse ListKeyspaces(Call* call) {
-  co_return JsonReply(KeyspacesJson(*call->parts.control->map()));
+  const ClusterMapPtr map = call->parts.control->map();
+  json::Array keyspaces;
+  for (const auto& [name, keyspace] : map->keyspaces)
+    keyspaces.Add(KeyspaceJson(*map, keyspace, call->BordersOf(name)));
+  co_return JsonReply({{"version", map->version}, {"keyspaces", keyspaces}});
 }
 
 AsyncResponse DropKeyspace(Call* call) {

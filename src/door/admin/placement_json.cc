@@ -47,14 +47,16 @@ json::Object PlacementReportJson(const placement::PlacementReport& report) {
 
 }  // namespace
 
-json::Array PlacedSpansJson(const placement::ShardList& shards) {
+json::Array PlacedSpansJson(const placement::ShardList& shards, Borders borders) {
   json::Array spans;
   for (auto first = shards.begin(); first != shards.end();) {
     auto next = first;
     while (next != shards.end() && next->placement == first->placement) ++next;
     if (first->placement) {
       const std::string_view end = next == shards.end() ? std::string_view() : next->begin;
-      json::Object span{{"begin_hex", Hex(first->begin)}, {"end_hex", Hex(end)}};
+      json::Object span;
+      if (borders == Borders::kShown)
+        span.Add({{"begin_hex", Hex(first->begin)}, {"end_hex", Hex(end)}});
       spans.Add(span.Merge(PlacementJson(*first->placement)));
     }
     first = next;
@@ -73,12 +75,12 @@ json::Object PlacementJson(const keyspace::Placement& placement) {
 }
 
 json::Object KeyspacePlacementsJson(const placement::ClusterMap& map,
-                                    const placement::Keyspace& keyspace) {
+                                    const placement::Keyspace& keyspace, Borders borders) {
   json::Object out;
   const std::vector<placement::PlacementReport> reports =
       placement::ReportPlacements(map, keyspace);
   if (reports.empty()) return out;
-  if (const json::Array spans = PlacedSpansJson(keyspace.shards); !spans.empty())
+  if (const json::Array spans = PlacedSpansJson(keyspace.shards, borders); !spans.empty())
     out.Add("spans", spans);
   return out.Add("placements", json::ArrayOf(reports, PlacementReportJson));
 }

@@ -23,11 +23,13 @@ Result<net::HttpResponse> HeatReply(const Call& call, const node::Ranges::Heat& 
   const placement::ClusterMapPtr map = call.parts.control->map();
   const placement::Keyspace* const keyspace = map->Find(call.name());
   if (keyspace == nullptr) return Fail(ErrorCode::kNoKeyspace, call.name());
+  const Borders borders = call.BordersOf(call.name());
   json::Array shards;
   for (std::size_t n = 0; n < keyspace->shards.size(); ++n) {
     const placement::Shard& shard = keyspace->shards[n];
     const std::string end = n + 1 < keyspace->shards.size() ? keyspace->shards[n + 1].begin : "";
-    json::Object one{{"id", shard.id.value}, {"begin", shard.begin}, {"end", end}};
+    json::Object one{{"id", shard.id.value}};
+    if (borders == Borders::kShown) one.Add({{"begin", shard.begin}, {"end", end}});
     if (const auto found = heat.loads.find(shard.id); found != heat.loads.end()) {
       const txn::ShardLoad& load = found->second;
       one.Add({{"leader", map->NameOf(NodeId(load.leader()))},
@@ -49,7 +51,7 @@ Result<net::HttpResponse> HeatReply(const Call& call, const node::Ranges::Heat& 
                     {"limits", limits},
                     {"moving", std::ranges::count_if(keyspace->shards, placement::Moves)},
                     {"shards", shards},
-                    {"spans", PlacedSpansJson(keyspace->shards)}});
+                    {"spans", PlacedSpansJson(keyspace->shards, borders)}});
 }
 
 template <class Number>
@@ -132,7 +134,8 @@ AsyncResponse PlaceShards(Call* call) {
   const placement::Keyspace* const keyspace = map->Find(call->name());
   if (keyspace == nullptr) co_return Fail(ErrorCode::kNoKeyspace, call->name());
   json::Object out{{"keyspace", call->name()}};
-  co_return JsonReply(out.Add("spans", PlacedSpansJson(keyspace->shards)));
+  out.Add("spans", PlacedSpansJson(keyspace->shards, call->BordersOf(call->name())));
+  co_return JsonReply(out);
 }
 
 AsyncResponse GetHeat(Call* call) {
