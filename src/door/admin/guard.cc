@@ -5,7 +5,9 @@
 
 #include "access/denial.h"
 #include "access/file_grants.h"
+#include "base/contains.h"
 #include "door/admin/browser.h"
+#include "door/admin/cluster_json.h"
 #include "door/admin/routes.h"
 #include "keyspace/streams.h"
 #include "node/access/logins.h"
@@ -66,6 +68,22 @@ Status CheckPermission(const Route& route, const Call& call) {
 /// An administrator whose own rate is used up must still be able to find a node and raise it.
 bool LiftsLimits(const Route& route, const Call& call) {
   return (route.path == "/status" || route.path == "/users") && call.rights()->administers();
+}
+
+/// The members of a request's body that say what it concerns. None of them is ever a secret.
+std::string AuditedObject(const Route& route, const net::HttpRequest& request) {
+  constexpr std::string_view kNamedInBody[] = {"/users", "/settings", "/keyspaces", "/access-keys",
+                                               "/certificates"};
+  if (IsRead(request) || !RangeContains(kNamedInBody, route.path)) return "";
+  const auto texts = ParseTexts(request.body);
+  if (!texts) return "";
+  std::string object;
+  for (const std::string_view name : {"do", "name", "user", "role", "access", "keyspace"}) {
+    const auto found = texts->find(name);
+    if (found == texts->end() || found->second.empty()) continue;
+    object += fmt::format("{}{}={}", object.empty() ? "" : " ", name, found->second);
+  }
+  return object;
 }
 
 }  // namespace
@@ -218,11 +236,12 @@ runtime::Task<net::HttpResponse> AdminDoor::DispatchAuthenticated(const Route* r
   const net::HttpRequest& request = call->request;
   const bool routine = IsRead(request) || (route->flags & Route::kRoutine) != 0;
   if (refused || (!routine && request.path != "/login")) {
+    const std::string object = AuditedObject(*route, request);
     parts_.access->audit().Note({.door = "admin",
                                  .client = request.client,
                                  .user = user,
                                  .action = request.method + " " + request.path,
-                                 .object = "",
+                                 .object = object,
                                  .outcome = response->status < 300 ? "ok" : response->body,
                                  .refused = refused});
   }

@@ -216,7 +216,7 @@ Task<Status> RevokeGrantsOnLive(Call* call) {
     access::RemoveGrantsOn(users, call->name());
     return access::Refusal::kNone;
   };
-  COT_CO_TRY(co_await call->parts.access->Change(revoke, call->deadline));
+  COT_CO_TRY(co_await call->parts.access->Change(revoke, call->deadline, call->author()));
   co_return Ok();
 }
 

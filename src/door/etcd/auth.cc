@@ -58,7 +58,8 @@ EtcdError ErrorOf(access::Refusal refusal) {
 /// Changes the users, and answers with a header alone, as all of these methods do.
 Task<GrpcReply> Change(Shared* shared, const GrpcContext* context, node::AccessControl::Edit edit) {
   const Instant deadline = DeadlineOf(*shared, *context);
-  const auto refusal = co_await shared->options.access->Change(std::move(edit), deadline);
+  const node::Author author{"etcd", std::string(context->client), std::string(context->user)};
+  const auto refusal = co_await shared->options.access->Change(std::move(edit), deadline, author);
   if (!refusal) co_return std::unexpected(StatusOf(refusal.error()));
   if (*refusal != access::Refusal::kNone) co_return Refuse(ErrorOf(*refusal));
   etcdserverpb::AuthDisableResponse response;

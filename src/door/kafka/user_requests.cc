@@ -70,7 +70,9 @@ Task<AdminOutcome> ChangeUsers(const Call* call, std::function<void(access::User
     edit(users);
     return Ok();
   };
-  const Status changed = co_await call->door.options.access->TryChange(unchecked, call->Until());
+  const node::Author author{"kafka", call->client.address, call->User()};
+  const Status changed =
+      co_await call->door.options.access->TryChange(unchecked, call->Until(), author);
   if (changed) co_return AdminOutcome();
   const bool refused = changed.error().code == ErrorCode::kInvalidArgument;
   co_return AdminOutcome{refused ? KafkaError::kInvalidRequest : KafkaError::kRequestTimedOut,

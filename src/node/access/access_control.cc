@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "access/differences.h"
 #include "access/membership.h"
 #include "access/oidc.h"
 #include "access/widening.h"
@@ -38,6 +39,18 @@ struct Comparison {
   std::string password;
   bool same = false;
 };
+
+void AuditDifferences(security::AuditLog& log, const Author& author, const access::Users& before,
+                      const access::Users& after, std::string_view outcome) {
+  for (const access::Difference& difference : access::DifferencesBetween(before, after)) {
+    log.Note({.door = author.door,
+              .client = author.client,
+              .user = author.user,
+              .action = difference.action,
+              .object = difference.object,
+              .outcome = outcome});
+  }
+}
 
 }  // namespace
 
@@ -287,7 +300,7 @@ std::string_view AccessControl::RedisRulesOf(const Identity& identity) const {
   return rules.starts_with('+') || rules.starts_with('-') ? rules : std::string_view();
 }
 
-Task<Result<Refusal>> AccessControl::Change(Edit edit, Instant deadline) {
+Task<Result<Refusal>> AccessControl::Change(Edit edit, Instant deadline, Author author) {
   for (int tries = 0;; ++tries) {
     COT_CO_TRY(co_await store_.Newest(deadline));
     const access::UsersPtr from = store_.users();
@@ -312,7 +325,9 @@ Task<Result<Refusal>> AccessControl::Change(Edit edit, Instant deadline) {
     }
     if (const Refusal too_much = access::Check(*next); too_much != Refusal::kNone)
       co_return too_much;
-    const Status replaced = co_await store_.ReplaceUsers(std::move(next), deadline);
+    const Status replaced = co_await store_.ReplaceUsers(next, deadline);
+    if (replaced || replaced.error().outcome == Outcome::kUnknown)
+      AuditDifferences(audit_, author, *from, *next, replaced ? "ok" : "outcome unknown");
     if (replaced) break;
     const bool again = replaced.error().code == ErrorCode::kStaleEpoch && tries < kTriesMax;
     if (!again) co_return std::unexpected(replaced.error());
@@ -323,13 +338,13 @@ Task<Result<Refusal>> AccessControl::Change(Edit edit, Instant deadline) {
   co_return Refusal::kNone;
 }
 
-Task<Status> AccessControl::TryChange(CheckedEdit edit, Instant deadline) {
+Task<Status> AccessControl::TryChange(CheckedEdit edit, Instant deadline, Author author) {
   Status edited = Ok();
   const auto apply = [&](access::Users& users) {
     edited = edit(users);
     return edited ? Refusal::kNone : Refusal::kNoUser;  // any refusal discards the edit
   };
-  COT_CO_ASSIGN(const Refusal refusal, co_await Change(apply, deadline));
+  COT_CO_ASSIGN(const Refusal refusal, co_await Change(apply, deadline, std::move(author)));
   if (!edited || refusal == Refusal::kNone) co_return edited;
   co_return Fail(ErrorCode::kInvalidArgument, std::string(access::TextOf(refusal)));
 }

@@ -14,6 +14,7 @@
 #include "access/rights.h"
 #include "access/users.h"
 #include "base/status.h"
+#include "node/access/author.h"
 #include "node/access/user_limits.h"
 #include "node/control/user_store.h"
 #include "runtime/scope.h"
@@ -116,12 +117,13 @@ class AccessControl {
   const std::shared_ptr<UserUsages>& usages() const { return usages_; }
 
   /// Changes users by `edit`, made on the newest of them, again if somebody else was faster. It is
-  /// in force on this node when this answers. Errors: of UserStore::ReplaceUsers.
+  /// in force on this node when this answers, and the audit log has each difference under the name
+  /// of `author`. Errors: of UserStore::ReplaceUsers.
   using Edit = std::function<access::Refusal(access::Users&)>;
-  runtime::Task<Result<access::Refusal>> Change(Edit edit, Instant deadline);
+  runtime::Task<Result<access::Refusal>> Change(Edit edit, Instant deadline, Author author = {});
   /// The same for an edit that fails with an error of its own. A Refusal is kInvalidArgument.
   using CheckedEdit = std::function<Status(access::Users&)>;
-  runtime::Task<Status> TryChange(CheckedEdit edit, Instant deadline);
+  runtime::Task<Status> TryChange(CheckedEdit edit, Instant deadline, Author author = {});
 
   security::AuditLog& audit() { return audit_; }
   std::int64_t DateSeconds() const;

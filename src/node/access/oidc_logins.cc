@@ -151,7 +151,8 @@ Task<Result<Identity>> OidcLogins::ByJwt(std::string token, const Options* optio
       access::ProvisionExternalUser(users, claims);
       return Ok();
     };
-    Status stored = co_await access_.TryChange(provision, world_.Now() + kProvisionTimeout);
+    const Author author{.door = "oidc"};
+    Status stored = co_await access_.TryChange(provision, world_.Now() + kProvisionTimeout, author);
     if (!stored) {
       stored.error().outcome = Outcome::kNotApplied;  // the client's request has not run
       co_return std::unexpected(std::move(stored.error()));
