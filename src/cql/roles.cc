@@ -273,7 +273,9 @@ Task<CqlResult<Response>> RunAccess(const Call* call, const Access* statement) {
     if (beyond_cql) authorized = call->Authorize(access::kAdmin, access::kEveryKeyspace, "");
     return authorized ? refusal : Refusal::kBadGrant;  // any refusal discards the edit
   };
-  const Result<Refusal> changed = co_await control->Change(edit, call->engine.Deadline());
+  const node::Author author{"cql", std::string(call->client),
+                            call->identity ? call->identity->user : ""};
+  const Result<Refusal> changed = co_await control->Change(edit, call->engine.Deadline(), author);
   COT_CO_TRY(authorized);
   if (!changed)
     co_return Refuse(

@@ -155,8 +155,9 @@ json::Value ExternalAccountJson(const access::User& user) {
 }
 
 runtime::Task<Status> ApplyEdit(Call* call, Edit edit) {
-  COT_CO_ASSIGN(const access::Refusal refusal,
-                co_await call->parts.access->Change(std::move(edit), call->deadline));
+  COT_CO_ASSIGN(
+      const access::Refusal refusal,
+      co_await call->parts.access->Change(std::move(edit), call->deadline, call->author()));
   if (refusal == access::Refusal::kNone) co_return Ok();
   co_return Bad(std::string(access::TextOf(refusal)));
 }

@@ -187,8 +187,9 @@ Refusal RemoveUsers(Users& users, const OwnedWords& words, std::int64_t* removed
 
 }  // namespace
 
-Task<std::string> RunAcl(DoorState* door, std::string user, int protocol, Instant deadline,
+Task<std::string> RunAcl(DoorState* door, node::Author author, int protocol, Instant deadline,
                          OwnedWords words) {
+  const std::string& user = author.user;
   std::string out;
   Reply reply(out, protocol);
   const std::vector<std::string_view> views(words.begin(), words.end());
@@ -223,7 +224,7 @@ Task<std::string> RunAcl(DoorState* door, std::string user, int protocol, Instan
         return sets ? SetUser(users, words, KeyPatternScope(*door), &wrong)
                     : RemoveUsers(users, words, &removed);
       },
-      deadline);
+      deadline, author);
   if (!changed) {
     reply.Error(changed.error());
   } else if (!wrong.empty()) {
@@ -235,12 +236,14 @@ Task<std::string> RunAcl(DoorState* door, std::string user, int protocol, Instan
   } else {
     reply.Integer(removed);
   }
+  // The reply quotes an invalid rule, which may be a password.
+  const std::string outcome = !wrong.empty() ? "invalid rule" : out.starts_with('-') ? out : "ok";
   door->options.access->audit().Note({.door = "redis",
-                                      .client = "",
+                                      .client = author.client,
                                       .user = user,
                                       .action = sets ? "ACL SETUSER" : "ACL DELUSER",
                                       .object = words[2],
-                                      .outcome = out.starts_with('-') ? out : "ok"});
+                                      .outcome = outcome});
   co_return out;
 }
 

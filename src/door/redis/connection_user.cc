@@ -273,7 +273,8 @@ Task<std::string> ConnectionUser::Run(Context context, OwnedWords words) {
   const CommandId id = context.command->id;
   if (id == CommandId::kAuth) return Authenticate(std::move(context), std::move(words));
   if (id == CommandId::kHello) return Hello(std::move(context), std::move(words));
-  return RunAcl(&door_, std::string(name()), context.protocol, context.deadline, std::move(words));
+  node::Author author{"redis", connection_.peer, std::string(name())};
+  return RunAcl(&door_, std::move(author), context.protocol, context.deadline, std::move(words));
 }
 
 Task<bool> ConnectionUser::LogIn(std::string name, std::string password, Reply* reply) {

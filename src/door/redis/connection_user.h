@@ -101,8 +101,8 @@ class ConnectionUser final : public Executor {
 };
 
 /// ACL and its subcommands.
-runtime::Task<std::string> RunAcl(DoorState* door, std::string user, int protocol, Instant deadline,
-                                  OwnedWords words);
+runtime::Task<std::string> RunAcl(DoorState* door, node::Author author, int protocol,
+                                  Instant deadline, OwnedWords words);
 
 /// What ACL LOG tells.
 struct DeniedRecord {

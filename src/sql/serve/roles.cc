@@ -229,8 +229,9 @@ Task<SqlStatus> MakeRoleChanges(const SessionState* session, std::vector<RoleCha
   node::AccessControl& access = *session->database.host.access;
   SqlStatus done;
   if (std::ranges::any_of(changes, [](const RoleChange& one) { return one.make != nullptr; })) {
+    const node::Author author{"postgres", session->start.client_address, session->start.user};
     const auto changed =
-        co_await access.Change(all, session->database.world().Now() + kRoleChangeTimeout);
+        co_await access.Change(all, session->database.world().Now() + kRoleChangeTimeout, author);
     if (!changed) {
       done = std::unexpected(ErrorOf(changed.error()));
     } else if (*changed != Refusal::kNone) {
