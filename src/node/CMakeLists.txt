@@ -1,5 +1,5 @@
 coterie_library(coterie_node
-  SOURCES control_keyspace.cc node.cc upgrade.cc feed/control_client.cc feed/delta_log.cc feed/feed_server.cc feed/map_feed.cc feed/map_follower.cc
+  SOURCES control_catch_up.cc control_keyspace.cc node.cc upgrade.cc feed/control_client.cc feed/delta_log.cc feed/feed_server.cc feed/map_feed.cc feed/map_follower.cc
           repair/damaged_stores.cc repair/failed_start.cc repair/rebuild_sources.cc repair/rebuilder.cc
   DEPS coterie_node_shards coterie_node_route coterie_node_settings coterie_node_host coterie_node_control coterie_replication_leaderless)
 coterie_test(node_test

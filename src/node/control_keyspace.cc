@@ -1,5 +1,8 @@
 #include "node/control_keyspace.h"
 
+#include <fmt/format.h>
+#include <fmt/ranges.h>
+
 #include <algorithm>
 #include <optional>
 #include <utility>
@@ -22,6 +25,7 @@
 #include "node/control/removed_accounts.h"
 #include "node/control/shard_limit.h"
 #include "node/control/users_codec.h"
+#include "node/control_catch_up.h"
 #include "node/feed/map_feed.h"
 #include "node/host/advertised.h"
 #include "node/host/join.h"
@@ -91,7 +95,7 @@ bool HasOlderFounder(const std::vector<placement::NodeInfo>& founders,
 ControlKeyspace::ControlKeyspace(runtime::World& world, const NodeConfig& config, NodeId self,
                                  std::uint64_t cluster_id,
                                  std::vector<placement::NodeInfo> founders, ControlState& state,
-                                 RaftGroup& group, MapFeed& feed, HasVote has_vote,
+                                 RaftGroup& group, MapFeed& feed, Peers& peers, HasVote has_vote,
                                  KnownByAll known_by_all)
     : world_(world),
       config_(config),
@@ -101,6 +105,7 @@ ControlKeyspace::ControlKeyspace(runtime::World& world, const NodeConfig& config
       state_(state),
       group_(group),
       feed_(feed),
+      peers_(peers),
       has_vote_(std::move(has_vote)),
       known_by_all_(std::move(known_by_all)) {}
 
@@ -249,8 +254,27 @@ runtime::Task<Status> ControlKeyspace::ChangeLeadership(ShardId shard, primary::
   co_return Only(std::move(done));
 }
 
+runtime::Task<std::string> ControlKeyspace::CatchUpOthers(Instant deadline) {
+  // The rest of the time is for the change itself, or for the error to reach the client.
+  const Instant give_up = world_.Now() + std::min<Duration>((deadline - world_.Now()) / 4 * 3, 10s);
+  const std::vector<std::string> missing =
+      co_await CatchUpAllNodes(&world_, &peers_, state_.map(), self_, give_up);
+  co_return fmt::to_string(fmt::join(missing, ", "));
+}
+
 runtime::Task<Status> ControlKeyspace::ReplaceUsers(access::UsersPtr next, Instant deadline) {
   COT_CO_TRY(co_await AwaitVersion(MinVersionOf(Feature::kUsers), kNoUsersYet, deadline));
+  // A node that misses this change and restarts cut off would serve without a login.
+  const bool enables = next->enabled && !state_.users()->enabled;
+  if (enables) {
+    const std::string missing = co_await CatchUpOthers(deadline);
+    if (!missing.empty()) {
+      co_return Fail(ErrorCode::kTooFewNodes,
+                     fmt::format("Authentication can be enabled only while all nodes are "
+                                 "reachable. Start or remove {} first.",
+                                 missing));
+    }
+  }
   const access::UsersPtr from = state_.users();
   if (from->revision != next->revision) co_return Fail(ErrorCode::kStaleEpoch, "users");
   bool ends_tokens = false;
@@ -267,6 +291,15 @@ runtime::Task<Status> ControlKeyspace::ReplaceUsers(access::UsersPtr next, Insta
   control::Command command;
   ToProto(*from, *next, command.mutable_change_users());
   auto done = co_await Propose(command.SerializeAsString(), deadline);
+  if (done && enables) {
+    const std::string missing = co_await CatchUpOthers(deadline);
+    if (!missing.empty()) {
+      co_return FailUnknown(ErrorCode::kTimedOut,
+                            fmt::format("Authentication is enabled, but may not be in force on {} "
+                                        "until it reaches the other nodes.",
+                                        missing));
+    }
+  }
   // Tokens are dated in seconds, and one that is issued after the response must be accepted.
   if (done && ends_tokens && world_.Now() + 1s < deadline)
     co_await runtime::Sleep(world_.executor(), 1s);
@@ -358,6 +391,13 @@ runtime::Task<Result<std::string>> ControlKeyspace::Admit(std::string body, Inst
   const std::uint32_t version = std::max(1U, command.add_node().version());
   if (version < state_.map()->active_version) co_return Fail(ErrorCode::kNewerCommand);
   command.mutable_add_node()->clear_version();
+  command.DiscardUnknownFields();
+  COT_CO_TRY(co_await Newest(deadline));  // this node may not know yet that a token is needed
+  const bool lacks_token = command.add_node().join_token().empty() &&
+                           AuthenticationNeedsJoinToken(config_, state_.users()->enabled);
+  // Only the state machine can tell whether the node is expected, or is repeating its request. It
+  // refuses any other that has an unknown token.
+  if (lacks_token) command.mutable_add_node()->set_join_token("none");
   command.mutable_add_node()->mutable_node()->clear_id();
   if (!HasFeature(state_.map()->active_version, Feature::kPolicies)) {
     command.mutable_add_node()->clear_join_token();
@@ -383,6 +423,11 @@ runtime::Task<Result<std::string>> ControlKeyspace::Admit(std::string body, Inst
   command.mutable_add_node()->clear_node();
   ToProto(info, command.mutable_add_node()->mutable_node());
   auto id = co_await Propose(command.SerializeAsString(), deadline);
+  if (!id && lacks_token && id.error().code == ErrorCode::kPermissionDenied) {
+    id.error().message =
+        "Authentication is enabled, so a node without a certificate needs a join token. Create "
+        "one with `coterie node token`, and pass it with --join-token.";
+  }
   if (!id) co_return std::unexpected(std::move(id.error()));
   control::JoinReply reply;
   reply.set_node(id->value);

@@ -9,6 +9,7 @@
 #include "node/control/state.h"
 #include "node/control/user_store.h"
 #include "node/host/config.h"
+#include "node/host/peers.h"
 #include "node/ordered/raft_group.h"
 #include "runtime/scope.h"
 
@@ -29,8 +30,8 @@ class ControlKeyspace final : public Control, public UserStore, public OperatorC
   /// All outlive this. `founders`: the first map's nodes; empty unless this node is one of them.
   ControlKeyspace(runtime::World& world, const NodeConfig& config, NodeId self,
                   std::uint64_t cluster_id, std::vector<placement::NodeInfo> founders,
-                  ControlState& state, RaftGroup& group, MapFeed& feed, HasVote has_vote,
-                  KnownByAll known_by_all);
+                  ControlState& state, RaftGroup& group, MapFeed& feed, Peers& peers,
+                  HasVote has_vote, KnownByAll known_by_all);
   void Start();
 
   // Control
@@ -94,6 +95,8 @@ class ControlKeyspace final : public Control, public UserStore, public OperatorC
   runtime::Task<Status> AwaitVersion(std::uint32_t since, const char* otherwise, Instant deadline);
   runtime::Task<Result<std::string>> Admit(std::string body, Instant deadline);
   runtime::Task<Status> ProposePolicy(std::string command, Instant deadline);
+  /// Lists the nodes that have not confirmed that they have all changes so far; "": none.
+  runtime::Task<std::string> CatchUpOthers(Instant deadline);
   std::uint64_t DateSeconds();
   runtime::Task<void> LeadLoop();
   runtime::Task<Status> Advance();
@@ -110,6 +113,7 @@ class ControlKeyspace final : public Control, public UserStore, public OperatorC
   ControlState& state_;
   RaftGroup& group_;
   MapFeed& feed_;
+  Peers& peers_;
   const HasVote has_vote_;
   const KnownByAll known_by_all_;
   Asked asked_;

@@ -11,6 +11,7 @@
 #include "model/kv/key_cache.h"
 #include "model/ranges/dead_spans.h"
 #include "model/ranges/write_tracker_memory.h"
+#include "node/control_catch_up.h"
 #include "node/control_keyspace.h"
 #include "node/feed/map_feed.h"
 #include "node/host/advertised.h"
@@ -216,6 +217,11 @@ runtime::Task<Result<std::string>> Node::Parts::OnFounding(std::string body) {
       from == config.id || births->Has(from) || identity.cluster_id == NameIdOf(config.cluster);
   if (heard) co_return Fail(ErrorCode::kForgottenNode, fmt::format("node {}", from.value));
   if (!identity.founders.empty()) COT_CO_TRY(SameFounders(identity.founders, asked));
+  // The reply has the cluster's ID, with which a process is heard as a node.
+  if (AuthenticationNeedsJoinToken(config, control->users()->enabled)) {
+    co_return Fail(ErrorCode::kOtherFounders,
+                   "Authentication is enabled, so a new node must join with a token.");
+  }
   peer::FoundingReply reply;
   reply.set_begun(true);
   reply.set_cluster_id(identity.cluster_id);
@@ -338,7 +344,7 @@ runtime::Task<Status> Node::Parts::OpenStorage() {
   if (first.size() != identity.founders.size()) first.clear();  // addresses are missing
   control = std::make_unique<ControlKeyspace>(
       world, config, config.id, identity.cluster_id, std::move(first), groups->control_state(),
-      groups->control(), *feed, [this](NodeId node) { return groups->HasVote(node); },
+      groups->control(), *feed, *transport, [this](NodeId node) { return groups->HasVote(node); },
       [this](const placement::ClusterMap& map) { return KnownByAll(map); });
   groups->borders().SetControl(*control);
   balancer =
@@ -359,6 +365,9 @@ void Node::Parts::SetHandlers() {
     }
     const bool final = why.code == ErrorCode::kRemovedNode || why.code == ErrorCode::kForgottenNode;
     if (final) End(std::move(why));
+  });
+  transport->OnCall(Method::kCatchUpControl, [this](NodeId, std::string, Instant deadline) {
+    return ServeCatchUp(control.get(), deadline);
   });
   transport->OnGuest(Method::kControl, [this](NodeId, std::string body, Instant deadline) {
     return control->OnJoin(std::move(body), deadline);

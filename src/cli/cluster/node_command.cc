@@ -46,6 +46,8 @@ int AddCommand(const NodeOptions& options) {
   if (!demo) return Complain(demo.error());
   const Result<Duration> patience = ParseDuration(options.patience);
   if (!patience) return Complain(patience.error());
+  // This selects the login, with which the demo creates a join token.
+  if (const auto nodes = NodesOf(options.cluster); !nodes) return Complain(nodes.error());
   const Result<DemoNode> node = AddDemoNode(
       *demo, *patience, [&signals] { return signals.Wait(Duration::zero()).has_value(); });
   if (!node) return Complain(node.error());
@@ -231,8 +233,8 @@ void AddNode(Command& app, Run& run) {
                       ->TypeName("DURATION")
                       ->ShowDefault();
                   c.SetFooter(
-                      "After `coterie set join_token required`, a node can join only with a "
-                      "token.\nExamples:\n  coterie node token --valid-for 10m");
+                      "A node needs a token if the cluster has authentication but no node "
+                      "certificates, and after `coterie set join_token required`.\nExamples:\n  coterie node token --valid-for 10m");
                 });
   AddNodeAction(*command, run, "remove",
                 "Remove a permanently failed node. Its replicas are rebuilt from the other nodes.",

@@ -9,7 +9,9 @@
 #include "cli/config/keyspace_text.h"
 #include "cli/security/cert_files.h"
 #include "client/admin_client.h"
+#include "client/cluster_nodes.h"
 #include "client/owner.h"
+#include "node/host/join.h"
 
 namespace coterie::cli {
 namespace {
@@ -386,8 +388,24 @@ Status RestartNode(DemoState& state, std::string_view name) {
 
 namespace {
 
+/// A join token if the demo has authentication and no certificates, and otherwise "".
+Result<std::string> CreateDemoJoinToken(const DemoState& state) {
+  if (state.tls) return "";
+  const ClusterChoice cluster{.dir = state.dir};
+  const Result<Json> session = AskCluster(cluster, {.method = "GET", .path = "/session"}, 2s);
+  // If no node responds, the new one waits for them.
+  const bool open = session ? (*session)["user"].IsNull() && (*session)["admin"].Bool()
+                            : session.error().code != ErrorCode::kPermissionDenied;
+  if (open) return "";
+  AdminRequest request{
+      .method = "POST", .path = "/nodes/token", .body = R"({"valid_for_s":"3600"})"};
+  COT_ASSIGN(const Json created, AskCluster(cluster, std::move(request), kChangePatience));
+  return created["token"].Text();
+}
+
 /// Starts the node and records it, so that stopping the demo stops it, too.
 Result<DemoNode> LaunchAdded(DemoState& state) {
+  COT_ASSIGN(const std::string token, CreateDemoJoinToken(state));
   COT_ASSIGN(const FileLock lock, LockDemo(state.dir));
   COT_ASSIGN(state, LoadDemo(state.dir));  // another command may have added one
   COT_ASSIGN(DemoNode node, PlanNode(state, state.made + 1));
@@ -398,6 +416,10 @@ Result<DemoNode> LaunchAdded(DemoState& state) {
   for (const DemoNode& other : state.nodes) config.join.push_back(other.peer());
   COT_TRY(IssueForNode(state, node));
   COT_TRY(WriteConfig(node, config));
+  if (!token.empty()) {
+    COT_TRY(MakeDirectories(node.data_dir()));
+    COT_TRY(WriteTextFile(node.data_dir() + node::kJoinTokenFile, token));
+  }
   COT_TRY(LaunchNode(state, node, /*end_with_parent=*/false));
   ++state.made;
   state.nodes.push_back(node);

@@ -237,17 +237,6 @@ int ListCommand(const UserOptions& options) {
 
 // ---- whether users are asked for, and tokens
 
-/// A node that is down has only its stored users until it reaches the others.
-void WarnOfNodesWithoutAuthentication(const Json& map) {
-  for (const Json& node : map["nodes"].items()) {
-    if (node["health"].IsNull() || node["health"]["state"].Text() == "alive") continue;
-    fmt::print(stderr,
-               "Warning: node {} is unreachable. It does not authenticate its clients until it "
-               "reaches the other nodes.\n",
-               node["name"].Text());
-  }
-}
-
 int EnableCommand(const UserOptions& options) {
   Json what = Json::Object();
   what.Set("do", "enable").Set("metrics", options.metrics);
@@ -257,12 +246,8 @@ int EnableCommand(const UserOptions& options) {
     what.Set("kept_s",
              fmt::to_string(std::chrono::duration_cast<std::chrono::seconds>(*keep).count()));
   }
-  // Afterwards this request would need a login.
-  const Result<Json> map = NewestMap(options.cluster, "/nodes", kUserTimeout);
-  Result<Json> changed = Change(options, what);
-  if (changed && map) WarnOfNodesWithoutAuthentication(*map);
   return Answer(
-      options, std::move(changed),
+      options, Change(options, what),
       "Authentication is enabled for all protocols. Pass --user NAME or set COTERIE_USER.");
 }
 int DisableCommand(const UserOptions& options) {

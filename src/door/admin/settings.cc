@@ -8,6 +8,7 @@
 #include "keyspace/traits.h"
 #include "node/control/large_cluster.h"
 #include "node/control/operator_control.h"
+#include "node/host/join.h"
 #include "node/node.h"
 #include "node/settings/leader_leases.h"
 #include "node/settings/live_settings.h"
@@ -26,13 +27,18 @@ using node::QuotaSetting;
 constexpr std::string_view kOptional = "optional";
 constexpr std::string_view kHelpOfReadLevel = "what reads ask for whose client does not say";
 
+bool AlwaysNeedsJoinToken(const Call& call) {
+  return node::AuthenticationNeedsJoinToken(call.node.config(), call.node.users().users()->enabled);
+}
+
 /// Whether new machines need a token: of the cluster alone, no node's configuration has it.
-json::Object JoinTokenJson(const node::Policy& policy) {
+json::Object JoinTokenJson(const node::Policy& policy, bool always_required) {
+  const std::string_view usual = always_required ? node::kRequired : kOptional;
   const auto set = policy.settings.find({"", node::kJoinTokenSetting});
   const bool cluster = set != policy.settings.end();
   return {{"name", node::kJoinTokenSetting},
-          {"value", cluster ? std::string_view(set->second) : kOptional},
-          {"default", kOptional},
+          {"value", cluster ? std::string_view(set->second) : usual},
+          {"default", usual},
           {"range", "optional, required"},
           {"form", "WORD"},
           {"help", "whether a new machine needs a join token"},
@@ -157,7 +163,7 @@ AsyncResponse GetSettings(Call* call) {
   const placement::ClusterMapPtr map = call->parts.control->map();
   const node::PolicyPtr policy = node.operators().policy();
   json::Array settings = json::ArrayOf(node.settings().all(), SettingJson);
-  settings.Add(JoinTokenJson(*policy));
+  settings.Add(JoinTokenJson(*policy, AlwaysNeedsJoinToken(*call)));
   settings.Add(YesNoSettingJson(node::kLargeClusterSetting, node::kLargeClusterHelp, map->large));
   json::Array keyspaces, revocations;
   for (const auto& [name, keyspace] : map->keyspaces) {
@@ -193,6 +199,12 @@ AsyncResponse RevokeCertificates(Call* call) {
 AsyncResponse ChangeSetting(Call* call) {
   COT_CO_ASSIGN(auto texts, ParseTexts(call->request.body));
   const node::SettingName of{texts["keyspace"], texts["name"]};
+  if (of.name == node::kJoinTokenSetting && texts["value"] == kOptional &&
+      AlwaysNeedsJoinToken(*call)) {
+    co_return Fail(ErrorCode::kInvalidConfig,
+                   "join_token: with authentication, it can be optional only if nodes must show "
+                   "certificates.");
+  }
   COT_CO_ASSIGN(const std::string value, Checked(*call->parts.control->map(), of, texts["value"]));
   COT_CO_TRY(co_await call->node.operators().Set(of, value, call->deadline));
   co_return JsonReply(

@@ -29,6 +29,14 @@ std::optional<MemberConfig> MemberOf(const placement::NodeInfo& info);
 inline constexpr char kJoinTokenFile[] = "/join_token";
 inline constexpr std::size_t kJoinTokenBytesMax = 256;
 
+/// Whether only a join token keeps other machines out of a cluster that has users: authentication
+/// is enabled, and this node's peer port takes connections without a node's certificate.
+inline bool AuthenticationNeedsJoinToken(const NodeConfig& config, bool authentication_enabled) {
+  const security::Config& security = config.security;
+  return authentication_enabled &&
+         (security.certs.empty() || security.tls != security::Demand::kRequired);
+}
+
 /// What a new node was told: who it is, and whom it may speak with until its own log tells.
 struct Joined {
   NodeId id;

@@ -80,6 +80,7 @@ enum class Method : std::uint32_t {
   kPrimaryLeases = 94,      ///< a tree::LeaseRequests, for the control leader; since version 11
   kLoadReport = 96,         ///< a load::Reports, for the control leader; since version 11
   kReplyPart = 97,          ///< a part of the reply to the receiver's call; since version 12
+  kCatchUpControl = 98,     ///< responds once the receiver has the newest map and users
 };
 
 /// Whether the replica of an ordered shard handles it, rather than the node. A node without that
@@ -129,6 +130,7 @@ constexpr bool IsShardMethod(Method method) {
     case Method::kRebuild:
     case Method::kLoadReport:
     case Method::kReplyPart:
+    case Method::kCatchUpControl:
     case Method::kMapFeed:
     case Method::kEtcdCalls:
     case Method::kCatalogVersion:
