@@ -269,7 +269,7 @@ runtime::Task<Status> ControlKeyspace::ReplaceUsers(access::UsersPtr next, Insta
   if (enables) {
     const std::string missing = co_await CatchUpOthers(deadline);
     if (!missing.empty()) {
-      co_return Fail(ErrorCode::kTooFewNodes,
+      co_return Fail(ErrorCode::kInvalidArgument,
                      fmt::format("Authentication can be enabled only while all nodes are "
                                  "reachable. Start or remove {} first.",
                                  missing));

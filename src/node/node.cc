@@ -132,6 +132,14 @@ void Node::Serve() {
   parts_->scope.Spawn(parts_->WatchControl());
 }
 
+runtime::Task<void> Node::AwaitStateOfJoin() {
+  ControlState& state = parts_->control_state;
+  while (state.map()->version < parts_->book->version && !parts_->end) {
+    const Instant next = world().Now() + kLook;
+    co_await state.changed().WaitUntil(next);
+  }
+}
+
 void Node::StartRepair(const storage::ScrubOptions& files, std::function<void()> restart) {
   RaftGroups* const all = parts_->groups.get();
   all->StartScrubbing(files, NewScrubOptions(config()));

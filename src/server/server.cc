@@ -254,6 +254,7 @@ Task<Result<std::unique_ptr<Server>>> Server::Start(runtime::World& world, node:
   if (lanes != nullptr) lanes->Start();
   parts->BeginWork();
   co_await HearSomebody(parts->node.get());
+  co_await parts->node->AwaitStateOfJoin();
   co_await parts->streams->AwaitList(world.Now() + kFirstAnswer);
   if (!parts->node->end()) parts->ServeClients();
   co_return std::unique_ptr<Server>(new Server(std::move(parts)));

@@ -234,7 +234,8 @@ void AddNode(Command& app, Run& run) {
                       ->ShowDefault();
                   c.SetFooter(
                       "A node needs a token if the cluster has authentication but no node "
-                      "certificates, and after `coterie set join_token required`.\nExamples:\n  coterie node token --valid-for 10m");
+                      "certificates, and after `coterie set join_token required`.\nExamples:\n"
+                      "  coterie node token --valid-for 10m");
                 });
   AddNodeAction(*command, run, "remove",
                 "Remove a permanently failed node. Its replicas are rebuilt from the other nodes.",

@@ -36,7 +36,7 @@ class UserStore {
   }
   /// Puts `next`, made of the users of the revision that it still names, in their place; answers
   /// once users() has it. Errors: kStaleEpoch: they were changed meanwhile; kUnimplemented: not
-  /// every node knows of users yet; kTooFewNodes: it enables authentication while a node is
+  /// every node knows of users yet; kInvalidArgument: it enables authentication while a node is
   /// unreachable; and those of Replica::Propose.
   virtual runtime::Task<Status> ReplaceUsers(access::UsersPtr next, Instant deadline) = 0;
 };
