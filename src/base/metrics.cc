@@ -112,6 +112,18 @@ void MetricSamples::Add(const MetricSamples& other) {
   }
 }
 
+void MetricSamples::RankLastLabel(Metric metric) {
+  std::multimap<double, std::string, std::greater<>> ranked;
+  auto at = values_.lower_bound({metric, ""});
+  for (; at != values_.end() && at->first.first == metric; at = values_.erase(at)) {
+    const std::string& labels = at->first.second;
+    ranked.emplace(at->second, labels.substr(0, labels.rfind("=\"")));
+  }
+  std::size_t rank = 0;
+  for (const auto& [value, labels] : ranked)
+    values_[{metric, fmt::format("{}=\"#{}\"", labels, ++rank)}] = value;
+}
+
 std::string MetricSamples::Text() const {
   std::string out;
   for (const MetricInfo& info : kTable) {

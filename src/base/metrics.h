@@ -93,6 +93,9 @@ class MetricSamples {
   void Add(Metric metric, const Histogram& histogram, LabelValues labels = {});
   /// Another reading, of a reactor of the same process: it need not stay.
   void Add(const MetricSamples& other);
+  /// Replaces the value of the last label of a gauge with "#1", "#2" and so on, in falling order of
+  /// the samples.
+  void RankLastLabel(Metric metric);
   /// In Prometheus's text format: every family of the table, also one without a sample.
   std::string Text() const;
   /// Calls `visit(labels, value)` for each sample of a counter or gauge. The labels are as printed.

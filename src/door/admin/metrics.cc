@@ -11,6 +11,7 @@
 #include "door/admin/cluster_json.h"
 #include "health/cluster_view.h"
 #include "health/keyspace_judge.h"
+#include "node/access/access_control.h"
 #include "node/kind/lanes.h"
 #include "placement/data_centers.h"
 #include "runtime/sync.h"
@@ -124,14 +125,29 @@ MetricSamples ReadSamples(node::Node& node, std::string_view version, const Admi
   return samples;
 }
 
+bool HasAuthentication(const AdminParts& parts) {
+  return parts.access != nullptr && parts.access->on();
+}
+
+/// A partition's token is a hash without a secret, so it gives away a key that can be guessed.
+void HidePartitionTokens(MetricSamples& samples) {
+  samples.RankLastLabel(Metric::kCqlHotPartition);
+  samples.RankLastLabel(Metric::kCqlLargePartition);
+}
+
 }  // namespace
 
 std::string MetricsText(node::Node& node, std::string_view version, const AdminParts& parts) {
-  return ReadSamples(node, version, parts).Text();
+  MetricSamples samples = ReadSamples(node, version, parts);
+  if (HasAuthentication(parts)) HidePartitionTokens(samples);
+  return samples.Text();
 }
 
 AsyncResponse GetMetrics(Call* call) {
   constexpr Duration kVerdictTimeout = 3s;  // a stuck disk may occupy the offload threads
+  // With that parameter, the route is for administrators.
+  const bool shows_tokens =
+      call->Query("tokens") || (!HasAuthentication(call->parts) && call->Query("redact") != "1");
   if (call->parts.lanes != nullptr) co_await call->parts.lanes->Refresh();
   std::optional<std::vector<cli::KeyspaceView>> views;
   if (call->state.backups != nullptr && call->parts.control != nullptr) {
@@ -139,6 +155,7 @@ AsyncResponse GetMetrics(Call* call) {
                                            call->Now() + kVerdictTimeout);
   }
   MetricSamples samples = ReadSamples(call->node, call->state.version, call->parts);
+  if (!shows_tokens) HidePartitionTokens(samples);
   if (views) {
     for (const cli::KeyspaceView& view : *views) AddVerdict(view, samples);
   }

@@ -56,6 +56,10 @@ bool ReadsLocalData(const net::HttpRequest& request) {
   return Parameter(request.query, "alone").has_value();
 }
 
+bool AsksForTokens(const net::HttpRequest& request) {
+  return Parameter(request.query, "tokens").has_value();
+}
+
 constexpr Route kRoutes[] = {
     {"GET", "/", kPublic, GetConsoleAsset},
     {"GET", "/console/FILE", kPublic, GetConsoleAsset},
@@ -64,6 +68,7 @@ constexpr Route kRoutes[] = {
     {"GET", "/status", kAnyUser, GetStatus},
     {"GET", "/sizes", kPerObject, GetSizes},
     {"GET", "/healthz", kMonitoring, GetHealth},
+    {"GET", "/metrics", kCluster, GetMetrics, 0, AsksForTokens},
     {"GET", "/metrics", kMonitoring, GetMetrics},
     {"GET", "/history", kAnyUser, GetHistory},
     {"GET", "/slow", kCluster, GetSlow},
