@@ -482,9 +482,9 @@ Task<void> Connection::Obey(Message message) {
 }
 
 void Connection::Report(const sql::SqlError& error, std::string_view where) {
-  // The statement may hold secrets, so only its client is named.
+  // The statement and the message may quote values, so only the client gets them.
   if (error.Is("XX000"))
-    door_.world.log().Error("postgres", "a statement of {} failed: {}", peer_, error.message);
+    door_.world.log().Error("postgres", "a statement of {} failed with an internal error", peer_);
   Tell();
   if (ended_) return;
   AppendError(wire_.out().bytes(), kError, error, where, encoding());

@@ -107,13 +107,14 @@ Task<void> Outgoing::Drain(std::string destination, Queue* queue) {
   while (!queue->ready.empty() || queue->must_load) {
     Status done = co_await DeliverSome(&destination, queue);
     if (done) continue;
+    std::string text = DescribeCode(done.error().code);  // every user sees it, in a condition
     if (!queue->ready.empty() && !queue->ready.front().batch.effects().empty()) {
-      done.error().message =
-          fmt::format("{}: {}", DescribeDestination(queue->ready.front().batch.effects(0)),
-                      done.error().message);
+      const std::string name = DescribeDestination(queue->ready.front().batch.effects(0));
+      done.error().message = fmt::format("{}: {}", name, done.error().message);
+      text = fmt::format("{}: {}", name, text);
     }
     queue->failure = {.since = std::min(queue->failure.since, host_.world->Now()),
-                      .text = Describe(done.error())};
+                      .text = std::move(text)};
     // A destination that is down must not hold the memory that the others need.
     while (!queue->ready.empty()) Pop(*queue);
     queue->must_load = true;

@@ -140,7 +140,7 @@ Task<void> Relay::Run() {
     }
     failing_since_ = std::min(failing_since_, world_.Now());
     if (failing_since_ + kBacklogAlertAfter < world_.Now())
-      world_.Raise(ConditionKind::kDeliveryBacklog, keyspace_, Describe(done.error()));
+      world_.Raise(ConditionKind::kDeliveryBacklog, keyspace_, DescribeCode(done.error().code));
     co_await job_->Retry(done.error());
   }
 }

@@ -189,7 +189,7 @@ Task<void> ViewWorker::Run() {
     if (begun) {
       backoff.Reset();
     } else {
-      world_.log().Warn("view", "{}: {}", keyspace_, Describe(begun.error()));
+      world_.log().Warn("view", "{}: {}", keyspace_, DescribeCode(begun.error().code));
     }
     const node::Directory& directory = *host_.directory;
     const std::string next = node::BuildingNameOf(view_.definition.name());
@@ -224,7 +224,7 @@ Task<void> ViewWorker::Follow(std::size_t source) {
       co_await runtime::Sleep(world_.executor(), kNoteAgain);
     }
     if (!newest || !NeedsAnew(done.error().code)) continue;
-    world_.log().Warn("view", "{} is built anew: {}", keyspace_, Describe(done.error()));
+    world_.log().Warn("view", "{} is built anew: {}", keyspace_, DescribeCode(done.error().code));
     if (done.error().code == ErrorCode::kFeedPosition) co_await ForgetHowFar(source);
     begins_anew_ = true;
     changed_.NotifyAll();

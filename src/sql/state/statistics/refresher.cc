@@ -120,8 +120,8 @@ Task<Status> StatisticsRefresher::Refresh(TablePtr table) {
   SqlResult<Analysis> analysis =
       co_await Hooks<StateHooks>().analyze_table(&session, table, job_ ? &*job_ : nullptr);
   if (!analysis) {
-    database_.world().log().Warn("sql", "cannot analyze table {}: {}", table->name(),
-                                 analysis.error().message);
+    database_.world().log().Warn("sql", "cannot analyze table {}: SQLSTATE {}", table->name(),
+                                 analysis.error().state);
     co_return Fail(ErrorCode::kTimedOut);
   }
   if (cache.Find(table->stored.storage()) == nullptr) co_return Fail(ErrorCode::kNotFound);
