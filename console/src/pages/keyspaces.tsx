@@ -24,8 +24,9 @@ interface Dropped {
 
 interface ShardHeat {
   id: number;
-  begin: string;
-  end: string;
+  /** Absent if the user may not read the keys. */
+  begin?: string;
+  end?: string;
   bytes?: number;
   requests?: number;
   /** The first few of `table_count`. */
@@ -36,6 +37,7 @@ interface ShardHeat {
 /** A shard's SQL tables, or else its keys, with control characters as escapes. */
 function contentsOf({ begin, end, tables, table_count = 0 }: ShardHeat): string {
   if (tables) return tables.join(", ") + (table_count > tables.length ? ` and ${table_count - tables.length} more` : "");
+  if (begin === undefined) return "hidden keys";
   return `${begin ? JSON.stringify(begin) : "start"} to ${end ? JSON.stringify(end) : "end"}`;
 }
 

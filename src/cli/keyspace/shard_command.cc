@@ -49,6 +49,7 @@ std::string Reasons(const Json& limits) {
 
 /// The key at which a shard begins. Control characters, as in SQL keys, would break the table.
 std::string BeginText(const Json& shard) {
+  if (shard["begin"].IsNull()) return "(hidden)";
   std::string text;
   for (const char c : shard["begin"].Text()) {
     const auto byte = static_cast<unsigned char>(c);

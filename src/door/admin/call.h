@@ -89,7 +89,9 @@ struct Call {
   const access::Rights* rights() const;
   /// Checks read permission on keys of the keyspace name(). Error: kPermissionDenied.
   Status PermitReading(const access::Range& keys) const;
-  /// Shown to a client that can read all keys of the keyspace, unless it asks for `?redact=1`.
+  /// Whether a response may quote any key or value of the keyspace to this client.
+  bool MayQuote(std::string_view keyspace) const;
+  /// Shown if MayQuote, unless the client asks for `?redact=1`.
   Borders BordersOf(std::string_view keyspace) const;
   /// A handler that streams ends when this changes, so that its client is authorized again.
   std::uint64_t UsersRevision() const;

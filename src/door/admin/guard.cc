@@ -139,13 +139,14 @@ Status Call::PermitReading(const access::Range& keys) const {
 }
 
 // The data directory's owner, who has no user, and a keyspace's administrator can both back it up.
-Borders Call::BordersOf(std::string_view keyspace) const {
-  if (Query("redact") == "1") return Borders::kHidden;
+bool Call::MayQuote(std::string_view keyspace) const {
   const access::Rights* const held = rights();
-  const bool shown = held == nullptr || is_owner || held->administers() ||
-                     held->AllowsAll(access::kAdmin, keyspace) ||
-                     held->AllowsAll(access::kRead, keyspace);
-  return shown ? Borders::kShown : Borders::kHidden;
+  return held == nullptr || is_owner || held->administers() ||
+         held->AllowsAll(access::kAdmin, keyspace) || held->AllowsAll(access::kRead, keyspace);
+}
+
+Borders Call::BordersOf(std::string_view keyspace) const {
+  return MayQuote(keyspace) && Query("redact") != "1" ? Borders::kShown : Borders::kHidden;
 }
 
 std::uint64_t Call::UsersRevision() const {

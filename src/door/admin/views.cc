@@ -121,8 +121,8 @@ json::Object LiveJson(const view::Definition& definition) {
   return DefinitionJson(definition, "", sources);
 }
 
-Task<json::Object> ViewJson(node::ViewHost host, const node::ViewState* view,
-                            std::string keyspace) {
+Task<json::Object> ViewJson(Call* call, const node::ViewState* view, std::string keyspace) {
+  const node::ViewHost host = ViewsOf(*call);
   const view::Definition& definition = view->definition;
   json::Array sources;
   for (std::size_t i = 0; i < view->progress.size(); ++i) {
@@ -132,9 +132,15 @@ Task<json::Object> ViewJson(node::ViewHost host, const node::ViewState* view,
                         {"at", one.at()},
                         {"behind", lag ? json::Value(lag->count) : json::Value()}};
     if (lag) source.Add("unit", lag->unit);
+    // The failure quotes a row of the sources, which a reader of the view may have no right to.
+    const bool quotes = std::ranges::all_of(
+        definition.from(), [call](const std::string& from) { return call->MayQuote(from); });
+    const std::string failure = one.failed() == 0 || quotes
+                                    ? one.failure()
+                                    : "(needs read permission on the view's sources)";
     sources.Add(source.Add({{"changes", one.changes()},
                             {"failed", one.failed()},
-                            {"failure", json::OrNull(one.failure())}}));
+                            {"failure", json::OrNull(failure)}}));
   }
   const Result<std::string> stopped = co_await sql::WhyViewStopped(host, definition);
   co_return DefinitionJson(definition, keyspace, sources, stopped.value_or(""));
@@ -147,7 +153,7 @@ Task<Result<json::Array>> StoredViewsJson(Call* call, std::vector<std::string> k
     const auto view = co_await node::FindView(ViewsOf(*call), keyspace, call->deadline);
     if (!view && view.error().code == ErrorCode::kNoView) continue;
     if (!view) co_return std::unexpected(view.error());
-    const json::Object one = co_await ViewJson(ViewsOf(*call), &*view, std::move(keyspace));
+    const json::Object one = co_await ViewJson(call, &*view, std::move(keyspace));
     list.Add(one);
   }
   co_return list;
@@ -316,7 +322,7 @@ AsyncResponse GetViewRow(Call* call) {
       COT_CO_ASSIGN(const auto reader, views.directory->ranges()->Begin(name, {}, call->deadline));
       COT_CO_ASSIGN(const auto row, co_await reader->Get(node::view_rows::PlaceOfKey(key)));
       json::Object state;
-      if (call->Query("lag")) state = co_await ViewJson(views, &view, name);
+      if (call->Query("lag")) state = co_await ViewJson(call, &view, name);
       co_return RowReply(*call, row, state);
     }
     computed = std::move(view.definition);
