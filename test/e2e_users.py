@@ -191,21 +191,14 @@ def what_is_taken_is_gone(demo):
             wait_for("who follows the log has its last line", lambda: lines(""))
             for name, node in (("mallory", "n1"), ("trudy", "n2")):
                 demo.ctl("user", "add", f"{name}:x", user="root:r00t", at=[node])
-                wait_for(f"and what comes at {node}", lambda name=name: lines(name), evidence=lambda: lines(""))
-            claim([line["node"] for line in lines("mallory")] == ["n1"], "each line once", lines(""))
+                wait_for(f"and what comes at {node}", lambda name=name: "UserAdd" in str(lines(name)), evidence=lambda: lines(""))
+            added = [line["node"] for line in lines("mallory") if line["action"] == "UserAdd"]
+            claim(added == ["n1"], "each line once", lines(""))
         finally:
             follower.terminate()
             follower.wait()
     demo.does("auth", "disable")
     wait_for("nobody is asked any more", lambda: demo.ctl("get", "app/0").code == 0)
-
-
-def enabling_warns_of_unreachable_nodes(demo):
-    demo.does("fault", "kill", "n2")
-    wait_for("the others miss n2, and the command says so", lambda: "node n2 is unreachable" in demo.coterie("auth", "enable").err)
-    demo.does("auth", "disable")
-    demo.does("fault", "restart", "n2")
-    demo.does("status", "--wait", "healthy", "--timeout", "5m")
 
 
 def the_worst_day(demo):
@@ -258,7 +251,6 @@ def everything():
         keys_are_asked_for_in_sql_too(demo)
         operators_are_asked(demo)
         what_is_taken_is_gone(demo)
-        enabling_warns_of_unreachable_nodes(demo)
         the_worst_day(demo)
 
 

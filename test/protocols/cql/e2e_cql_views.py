@@ -229,6 +229,8 @@ def views_survive_a_restore_and_a_lost_node(demo):
     does(demo, "fault", "kill", "n3")
     session.execute("INSERT INTO t (p, c, v) VALUES (50, 50, 50)")
     claim(rows(session, "SELECT p FROM by_value WHERE v = 50") == [(50,)], "a quorum writes and reads the view")
+    does(demo, "fault", "restart", "n3")
+    wait_for("n3 is back", lambda: demo.ready("n3"))
 
 
 def a_view_has_the_permissions_of_its_table(demo):
