@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "access/public_role.h"
+#include "base/utf8.h"
 #include "sql/define/definer.h"
 #include "sql/state/key_grants.h"
 #include "sql/state/object_rights.h"
@@ -150,8 +151,15 @@ void NoteAccessChange(SessionState& session) {
 }
 
 void AuditAtCommit(SessionState& session, std::string_view text, std::string_view tag) {
-  constexpr std::size_t kTextBytesMax = 256;
-  AddRoleChange(session, {.what = std::string(text.size() <= kTextBytesMax ? text : tag)});
+  // An entry has at most 512 bytes, and the roles that a statement concerns are at its end.
+  constexpr std::size_t kHeadBytes = 120;
+  constexpr std::size_t kTailBytes = 340;
+  std::string what(text);
+  if (text.size() > kHeadBytes + kTailBytes) {
+    const std::size_t tail = utf8::Prefix(text, text.size() - kTailBytes).size();
+    what = fmt::format("{}: {} ... {}", tag, utf8::Prefix(text, kHeadBytes), text.substr(tail));
+  }
+  AddRoleChange(session, {.what = std::move(what)});
 }
 
 void SetDatabaseOwner(SessionState& session, const std::string& database, RoleId to) {
