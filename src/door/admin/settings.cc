@@ -8,6 +8,7 @@
 #include "keyspace/traits.h"
 #include "node/control/large_cluster.h"
 #include "node/control/operator_control.h"
+#include "node/control/user_store.h"
 #include "node/host/join.h"
 #include "node/node.h"
 #include "node/settings/leader_leases.h"
