@@ -127,7 +127,6 @@ COT_FEATURE(kCqlViews, 11)  // the materialized views of CQL tables
 COT_FEATURE(kConsulQueries, 11)  // Consul's prepared queries and user events
 COT_FEATURE(kFilePermissions, 12)  // buckets that enforce the permissions of their files
 COT_FEATURE(kStrictGrants, 12)  // grants on cql:* and redis:*; DROP TABLE can revoke grants
-COT_FEATURE(kRedisDatabaseGrants, 13)  // grants on redis:databases
 COT_FEATURE(kCqlExactClustering, 12)  // rows keep the scale of decimal clustering values
 COT_FEATURE(kFailedAgentChecks, 12)  // the unchecked instances of a failed agent are critical
 COT_FEATURE(kSpreadAllData, 12)  // chunks, voters and all replicas spread over data centers
@@ -181,6 +180,7 @@ COT_FEATURE(kLogicalReplication, 12)  // publications, replication slots and log
 COT_FEATURE(kSqlVectors, 12)  // the extension vector, with its types and indexes
 COT_FEATURE(kSqlSettingNames, 12)  // roles, databases and functions store the newest settings
 COT_FEATURE(kKafka44Settings, 12)  // the topic settings that Kafka 4.4 added
+COT_FEATURE(kRedisDatabaseGrants, 13)  // grants on redis:databases
 COT_FEATURE(kWidenedRights, 13)  // users and roles record when they last gained a right
 COT_FEATURE(kErasableEventKeys, 13)  // a backup erases shredded event keys from earlier ones
 COT_FEATURE(kWorldReadableBuckets, 13)  // every node clears Bucket.world_readable

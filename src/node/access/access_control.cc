@@ -285,11 +285,10 @@ const Rights* AccessControl::RightsOf(const Identity& identity) {
   const User* const user = Find(identity);
   if (user == nullptr) return nullptr;
   auto found = rights_.find(identity.user);
-  const bool is_new = found == rights_.end();
   if (found == rights_.end()) {
     found = rights_.emplace(identity.user, Rights(*users_, *user, redis_keyspaces_)).first;
+    CloseMarkedDatabases(*users_, *user, &found->second);
   }
-  if (is_new) CloseMarkedDatabases(*users_, *user, &found->second);
   return &found->second;
 }
 
