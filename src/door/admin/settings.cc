@@ -102,8 +102,7 @@ void AddQuotas(const node::Quota& quota, const std::optional<node::QuotaUse>& us
   }
 }
 
-Result<std::string> CheckedClusterSetting(const placement::ClusterMap& map, const std::string& name,
-                                          const std::string& value) {
+Result<std::string> CheckedClusterSetting(const std::string& name, const std::string& value) {
   if (name == node::kJoinTokenSetting) {
     const bool known = value.empty() || value == kOptional || value == node::kRequired;
     if (known) return value == node::kRequired ? value : std::string();
@@ -122,7 +121,7 @@ Result<std::string> CheckedClusterSetting(const placement::ClusterMap& map, cons
 /// CheckedQuota; kNoKeyspace; kUnimplemented: nobody could count that.
 Result<std::string> Checked(const placement::ClusterMap& map, const node::SettingName& of,
                             const std::string& value) {
-  if (of.keyspace.empty()) return CheckedClusterSetting(map, of.name, value);
+  if (of.keyspace.empty()) return CheckedClusterSetting(of.name, value);
   const placement::Keyspace* const keyspace = map.Find(of.keyspace);
   if (keyspace == nullptr) return Fail(ErrorCode::kNoKeyspace, of.keyspace);
   if (of.name == node::kReadLevelSetting) return node::CheckedReadLevel(keyspace->promise, value);
