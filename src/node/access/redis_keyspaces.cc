@@ -23,7 +23,6 @@ bool HoldsOnlyRedisData(const keyspace::Promise& promise) {
   if (promise.name == kMainKeyspace || promise.name == keyspace::kEventKeys) return false;
   if (keyspace::HoldsRedis(promise)) return true;
   return promise.partition == keyspace::Partition::kUsual &&
-         promise.replication != keyspace::Replication::kPbft &&
          !promise.name.starts_with(kInternalKeyspacePrefix);
 }
 
