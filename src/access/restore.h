@@ -18,8 +18,10 @@ struct RestoreOptions {
   bool replace = false;
   /// The backup is of this cluster, where a name with another id was given out again on purpose.
   bool same_cluster = false;
-  std::set<std::string> keyspaces{};  ///< those that `everything` restores
-  std::string caller{};               ///< "": authentication is disabled
+  /// Those that are restored under their own names. With `everything`, or `replace` in another
+  /// cluster, their SQL databases get the backup's owners and privileges.
+  std::set<std::string> keyspaces{};
+  std::string caller{};  ///< "": authentication is disabled
 };
 
 /// What came of Restore.

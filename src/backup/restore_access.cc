@@ -61,7 +61,7 @@ Result<Json> SendUsers(const AccessRestore& restore, const std::vector<NodeView>
       .Set("everything", flag(restore.everything))
       .Set("replace", flag(restore.replace))
       .Set("same_cluster", flag(IsSourceCluster(restore.manifest, nodes)))
-      .Set("keyspaces", keyspaces);
+      .Set("keyspaces", restore.in_place ? keyspaces : "");
   return AskCluster(restore.cluster, {.method = "POST", .path = "/users", .body = body.ToText()},
                     kUsersRestoreTimeout);
 }

@@ -16,6 +16,7 @@ struct AccessRestore {
   const BackupManifest& manifest;
   const Json* users = nullptr;  ///< the manifest's, or their archived state; null: not restored
   std::vector<const BackedUpKeyspace*> keyspaces{};  ///< those of which any data is restored
+  bool in_place = true;  ///< they are restored whole, under their own names
   bool uses_archive = false;
   // As in access::RestoreOptions.
   bool everything = false;

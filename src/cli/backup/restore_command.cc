@@ -48,6 +48,7 @@ Status RestoreAccess(const BackupOptions& options, const BackupManifest& manifes
   AccessRestore access{.cluster = options.cluster,
                        .manifest = manifest,
                        .keyspaces = keyspaces,
+                       .in_place = (options.as + options.table + options.bucket).empty(),
                        .uses_archive = !options.at.empty(),
                        .replace = options.replace};
   if (options.users || options.everything) {
