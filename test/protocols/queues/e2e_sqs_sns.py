@@ -203,7 +203,11 @@ def recover_saves_topics(demo):
     report = demo.coterie("recover", demo.path / "rescued", "--yes", timeout=600)
     claim("Saved streams" in report.out, "the keyspace is saved", report)
     with DemoCluster(first_address=f"{NETWORK}.71") as fresh:
-        does(fresh, "backup", "restore", demo.path / "rescued", "--keyspace", "streams", "--replace", timeout=600)
+        does(fresh, "user", "add", "root", "--new-password-file", "-", stdin="secret\n")
+        does(fresh, "auth", "enable")
+        root = "--user", "root", "--password-file", "-"
+        does(fresh, "backup", "restore", demo.path / "rescued", "--keyspace", "streams", "--replace", *root, stdin="secret\n", timeout=600)
+        does(fresh, "auth", "disable", *root, stdin="secret\n")
         claim({"kept", "many109"} < topic_names(fresh), "the topics are back")
 
 
