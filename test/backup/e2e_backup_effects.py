@@ -483,7 +483,7 @@ def a_refused_event_displaces_no_other():
         claim(listed == [len(paid) // 100], "and each refused one is listed once", listed, len(paid))
 
 
-def a_later_shredding_is_not_restored():
+def a_later_shredding_holds():
     with Cluster(NODES) as cluster:
         backup = cluster.path / "backup"
         set_up(cluster)
@@ -497,7 +497,8 @@ def a_later_shredding_is_not_restored():
             archiver.process.send_signal(signal.SIGCONT)
             wait_until_archived(cluster, backup, keyspaces=TOGETHER, evidence=archiver.output)
         restore(cluster, backup, "--replace", "--at", moment, *naming("orders", "event-keys"), together=False)
-        claim(events(cluster) == [-1, 1], "the stream has its key")
+        read = does(cluster, "events", "read", "orders", "order-1")
+        claim("(shredded)" in read and "number" not in read, "the stream's event is there, but not its key", read)
 
 
 def a_destination_without_an_archive_is_named():
@@ -523,4 +524,4 @@ def a_destination_without_an_archive_is_named():
 
 main(backups_under_load_keep_the_guarantee, faults_after_a_restore_change_nothing, an_archive_keeps_it_at_any_time,
      a_stopped_archiver_has_the_last_commit, scheduled_backups_keep_it, copies_deliver_nothing_again, a_refused_event_displaces_no_other,
-     a_later_shredding_is_not_restored, a_destination_without_an_archive_is_named, seconds=900 + 200 * (NODES + FAULT_ROUNDS - 1))
+     a_later_shredding_holds, a_destination_without_an_archive_is_named, seconds=900 + 200 * (NODES + FAULT_ROUNDS - 1))

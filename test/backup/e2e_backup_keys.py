@@ -196,8 +196,6 @@ def latest_after_a_change_of_key():
             claim(done.code != 0 and f"{home}/1 is encrypted" in done.err, "an older backup does not stand in for the latest", done)
         does(demo, *restore, "--key-file", new)
         claim("new.key" in does(demo, "kv", "get", "copy", "key"), "the new key restores the latest")
-        plain = demo.coterie("backup", "create", demo.path / "plain", "--keyspace", "main")
-        claim(plain.code == 0 and "encrypted at rest" not in plain.err, "a plain cluster causes no warning", plain)
 
 
 def latest_of_the_whole_cluster_at_a_time():
@@ -214,13 +212,13 @@ def latest_of_the_whole_cluster_at_a_time():
             claim(f"Restoring from {home}/{chosen}." in done.err, "a backup from after that time is skipped, with any key", done)
 
 
-def a_plain_backup_of_an_encrypted_cluster_warns():
+def a_plain_backup_of_an_encrypted_cluster_is_refused():
     with tempfile.NamedTemporaryFile() as key:
         Path(key.name).write_text(os.urandom(32).hex() + "\n")
         with DemoCluster(nodes=1, environment={"COTERIE_ENCRYPTION_KEY_FILE": key.name}) as demo:
-            for name, options in (("plain", ()), ("encrypted", ("--key-file", key.name))):
-                done = demo.coterie("backup", "create", demo.path / name, "--keyspace", "main", *options)
-                claim(done.code == 0 and ("encrypted at rest" in done.err) == (not options), "only the plain backup warns", done)
+            plain = demo.coterie("backup", "create", demo.path / "plain", "--keyspace", "main")
+            claim(plain.code == 4 and "--key-file" in plain.err and not (demo.path / "plain").exists(), "nothing is written", plain)
+            does(demo, "backup", "create", demo.path / "encrypted", "--keyspace", "main", "--key-file", key.name)
 
 
 if __name__ == "__main__":
@@ -228,4 +226,4 @@ if __name__ == "__main__":
         del os.environ[variable]
     main(latest_of_the_whole_cluster_at_a_time, a_bucket_with_object_lock_and_required_encryption,
          credentials_from_a_web_identity_are_renewed, credentials_from_a_command_are_renewed, latest_after_a_change_of_key,
-         a_plain_backup_of_an_encrypted_cluster_warns)
+         a_plain_backup_of_an_encrypted_cluster_is_refused)

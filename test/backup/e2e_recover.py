@@ -165,16 +165,17 @@ def every_model_survives_on_one_node():
         claim("Indexes may be wrong" in store and "MISSING" not in report.out, "the doubts are reported", report)
 
         with cluster():
+            refused = coterie("backup", "restore", BACKUP, "--everything")
+            claim(refused.code == 4 and "user add root" in refused.err, "the data is not restored without a login", refused)
+            for user in ("root", "alice"):
+                does("user", "add", user, "--new-password-file", "-", stdin=f"{user}-password\n")
             restored = coterie("backup", "restore", BACKUP, "--everything")
             claim("s3://coded/large" in restored.err and "problems: 0." in restored.err, "the restore warns and checks", restored)
             unchecked = re.findall(r"NOT CHECKED: (\w+) .*Run in psql: (.*)", restored.err)
             blocked = [name for name, _ in unchecked] == ["doc_lower_idx"]
             claim(restored.code == INCOMPLETE and blocked, "the prepared transaction prevents one rebuild", restored)
-            for user in ("root", "alice"):
-                does("user", "password", user, "--new-password-file", "-", stdin=f"{user}-password\n")
-            claim(sql("ROLLBACK PREPARED 'transfer'", "store") == "", "the prepared transaction can be ended")
-            claim(sql(unchecked[0][1], "store") == "", "the printed statements then rebuild the index")
-            does("auth", "enable")
+            claim(checks.sql("ROLLBACK PREPARED 'transfer'", "root", "store") == "", "the prepared transaction can be ended")
+            claim(checks.sql(unchecked[0][1], "root", "store") == "", "the printed statements then rebuild the index")
             lost = ("object coded/large", "object coded/parts", "fragments of coded")
             cases = [checks.keyspaces(checks.KEYSPACES | checks_v10.KEYSPACES), *checks.stored_values(restored=True),
                      *checks_v10.stored_values("root", "k1-raft"), *checks.continued_work(), *checks_v10.continued_work("root")]

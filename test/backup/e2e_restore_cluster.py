@@ -218,6 +218,12 @@ def a_lost_cluster_comes_back():
         claim(not list(home.glob("coterie-restore-*")), "no temporary copy is left")
 
 
+def enable_authentication(cluster):
+    does(cluster, "user", "add", "root", "--new-password-file", "-", stdin=ROOT["COTERIE_PASSWORD"] + "\n")
+    does(cluster, "auth", "enable")
+    cluster.environment |= ROOT
+
+
 def archive_changing_keyspaces(backup):
     with Cluster(1) as cluster:
         cluster.done("put", "key", "saved")
@@ -237,9 +243,7 @@ def archive_changing_keyspaces(backup):
             does(cluster, "keyspace", "create", name, "--replication", replication)
         does(cluster, "kv", "put", "added", "key", "archived")
         does(cluster, "kv", "put", "again", "key", "second")
-        does(cluster, "user", "add", "root", "--new-password-file", "-", stdin=ROOT["COTERIE_PASSWORD"] + "\n")
-        does(cluster, "auth", "enable")
-        cluster.environment |= ROOT
+        enable_authentication(cluster)
         with archiving(cluster, *backup) as archiver:
             for name in ("added", "again", "items"):
                 archiver.waits_for(f"Archiving the new keyspace '{name}'", "the archiver copies a new keyspace")
@@ -255,6 +259,10 @@ def a_failed_restore_resumes_and_names_what_it_lacks():
         archive_changing_keyspaces(backup)
         command = ("backup", "restore", *backup, "--everything", "--scratch", home)
         with Cluster(1) as cluster:
+            with restoring(cluster, (*command, "--rate", "1")) as restore:
+                restore.waits_for("[1/", "the users are restored")
+            claim(cluster.coterie("user", "list").code != 0, "authentication is enabled, as in the archive")
+            cluster.environment |= ROOT
             does(cluster, "keyspace", "create", "written", "--replication", "raft")
             does(cluster, "kv", "put", "written", "key", "early")
             failed = cluster.coterie(*command)
@@ -262,13 +270,11 @@ def a_failed_restore_resumes_and_names_what_it_lacks():
             claim(does(cluster, "kv", "get", "written", "key").strip() == "early", "which it keeps")
             log, unpaused = cluster.directory / "n1.log", "accounts: background work resumes"
             claim("Restored accounts" in failed.out and unpaused not in log.read_text(), "sagas wait for the other keyspaces", failed)
-            cluster.done("put", "key", "later")
+            does(cluster, "kv", "put", "main", "key", "later")
             resumed = cluster.coterie(*command, "--replace")
             claim(resumed.code == 0, "it resumes", resumed)
             claim(re.findall(r"left out: (.*)\.", resumed.out) == ["dropped", "unordered"], "it names what it leaves out", resumed)
-            claim(cluster.coterie("user", "list").code != 0, "authentication is enabled, as in the archive", resumed)
             wait_for("the pause ends", lambda: unpaused in log.read_text())
-            cluster.environment |= ROOT
             again = cluster.coterie(*command)
             claim("has restored the users" in again.out and "Restored" not in again.out, "a second run changes nothing", again)
             values = [does(cluster, "kv", "get", name, "key").strip() for name in ("main", "written", "added", "again")]
@@ -280,6 +286,9 @@ def a_failed_restore_resumes_and_names_what_it_lacks():
             claim({"added", "dropped"} & set(cluster.keyspaces()) == {"dropped"}, "and has the keyspaces of the backup")
             claim(does(cluster, "kv", "get", "again", "key").strip() == "first", "also of a name that was used again")
             one = ("backup", "restore", *backup, "--keyspace", "again", "--replace", "--scratch", home, "--at")
+            refused = cluster.coterie(*one, "2201-01-01 00:00:00")
+            claim(refused.code == 4 and "auth enable" in refused.err, "the archive's data needed a login", refused)
+            enable_authentication(cluster)
             end = re.search(r" to (.*? UTC)", cluster.coterie(*one, "2201-01-01 00:00:00").err)[1]
             does(cluster, *one, end)
             claim(does(cluster, "kv", "get", "again", "key").strip() == "second", "--at takes the end that it prints")

@@ -172,7 +172,9 @@ def logins_survive_a_restart_and_a_restore():
         with DemoCluster(nodes=1) as restored:
             done = restored.coterie("backup", "restore", f"{directory}/backup", "--everything", "--key-file", f"{directory}/key")
             claim(done.code == 0, "the backup is restored", done)
-            claim(get(kept).body.get("user") == "ann", "the provider and its groups are back", get(kept))
+            claim([get(token).status for token in (kept, revoked)] == [401, 401], "tokens from before the restore are refused")
+            session = get(provider.token("ann"))
+            claim(session.body.get("user") == "ann", "the provider and its groups are back", session)
             users = run(BINARY, "user", "list", "--output", "json", environment={**restored.environment, **ROOT}).json()["users"]
             claim(sum(user["external"] is not None for user in users) == 501, "and so are its users")
             shown = run(BINARY, "auth", "oidc", "show", "--output", "json", environment={**restored.environment, **ROOT}).json()

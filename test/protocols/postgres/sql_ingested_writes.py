@@ -39,7 +39,8 @@ def refill(demo):
 
 def a_feed_and_a_backup_get_each_deletion(demo, home):
     codes = refill(demo)
-    does(demo, "backup", "create", home / "full", "--keyspace", "postgres")
+    saved = "--keyspace", "postgres", "--key-file", home / "key"
+    does(demo, "backup", "create", home / "full", *saved)
     position = demo.coterie("feed", "postgres", "--from", "start", "--count", "1").out.split("\t")[0]
     ingested = settled_metric(demo, "engine_ingested_records")
     with session(demo) as one:
@@ -48,8 +49,8 @@ def a_feed_and_a_backup_get_each_deletion(demo, home):
     fed = demo.coterie("feed", "postgres", "--from", position, "--count", ROWS - 1 + ROWS // 2, "--output", "json")
     deleted = [change["before"]["id"] for change in map(json.loads, fed.out.splitlines()) if change["after"] is None]
     claim(deleted == list(range(2, ROWS + 1, 2)), "the feed has each deleted row once", fed.err, len(deleted))
-    does(demo, "backup", "create", home / "later", "--keyspace", "postgres", "--since", home / "full")
-    does(demo, "backup", "restore", home / "later", "--keyspace", "postgres", "--as", "later")
+    does(demo, "backup", "create", home / "later", *saved, "--since", home / "full")
+    does(demo, "backup", "restore", home / "later", *saved, "--as", "later")
     check(demo, {n: code for n, code in codes.items() if n % 2}, "later")
 
 

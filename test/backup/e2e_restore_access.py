@@ -1,0 +1,180 @@
+#!/usr/bin/env python3
+"""A restore changes nobody's access: data keeps its authentication, users keep their IDs, and shredded events stay unreadable."""
+
+import contextlib
+import os
+import re
+import subprocess
+import tempfile
+from pathlib import Path
+
+import psycopg2
+
+from demo_cluster import BINARY, Running, claim, does, main
+from support.procedures import Cluster, archiving, wait_until_archived
+
+REFUSED = 4
+ROOT = {"COTERIE_USER": "root", "COTERIE_PASSWORD": "secret"}
+TABLES = """
+CREATE TABLE owned AS SELECT 1 AS n;
+ALTER TABLE owned OWNER TO app;
+CREATE TABLE hidden AS SELECT 2 AS n;
+CREATE TABLE limited AS SELECT generate_series(3, 4) AS n;
+GRANT SELECT ON limited TO PUBLIC;
+GRANT CONNECT ON DATABASE postgres TO PUBLIC;
+ALTER TABLE limited ENABLE ROW LEVEL SECURITY;
+CREATE POLICY all_rows ON limited USING (true);
+CREATE POLICY odd_rows ON limited AS RESTRICTIVE TO app USING (n % 2 = 1)"""
+APP_SEES = {"owned": [(1,)], "hidden": "42501", "limited": [(3,)]}
+
+
+def query(cluster, user, text):
+    """The rows, or the SQLSTATE."""
+    connection = psycopg2.connect(host=cluster.host(), user=user, password="secret", dbname="postgres")
+    with contextlib.closing(connection), connection.cursor() as cursor:
+        connection.autocommit = True
+        try:
+            cursor.execute(text)
+        except psycopg2.Error as error:
+            return error.pgcode
+        return cursor.fetchall() if cursor.description else None
+
+
+def check_app(cluster):
+    seen = {table: query(cluster, "app", f"TABLE {table}") for table in APP_SEES}
+    claim(seen == APP_SEES, "app has the access that it had", seen)
+
+
+def add_users(cluster, *names):
+    for name in names:
+        does(cluster, "user", "add", name, "--new-password-file", "-", stdin="secret\n")
+
+
+def enable_authentication(cluster):
+    does(cluster, "auth", "enable")
+    cluster.environment |= ROOT
+
+
+def refuses(cluster, hint, *words):
+    before = cluster.admin_request("n1", "/users")
+    done = cluster.coterie("backup", "restore", *words)
+    claim(done.code == REFUSED and hint in " ".join(done.err.split()), f"{words[1:]} is refused", done)
+    claim(cluster.admin_request("n1", "/users") == before, "the users are as they were")
+
+
+def an_open_cluster_gets_no_data(home):
+    with Cluster(1) as cluster:
+        refuses(cluster, "user add root", home / "plain", "--everything")
+        for part in ((), ("--keyspace", "main"), ("--keyspace", "postgres", "--table", "hidden")):
+            refuses(cluster, "auth enable", home / "plain", *part)
+        for part in ((), ("--everything",)):
+            refuses(cluster, "auth enable", home / "named", *part)
+        claim(cluster.coterie("kv", "get", "main", "key").out == "", "nothing was restored")
+        add_users(cluster, "root", "app")
+        does(cluster, "kv", "put", "main", "key", "in use")
+        refuses(cluster, "written to", home / "plain", "--everything")
+        does(cluster, "backup", "restore", home / "plain", "--everything", "--replace")
+        claim(cluster.coterie("kv", "get", "main", "key").code == 3, "the data needs a login")
+        check_app(cluster)
+
+
+def an_interrupted_restore_leaves_nothing_open(home):
+    command = "backup", "restore", home / "encrypted", "--everything", "--key-file", home / "key"
+    with Cluster(3) as cluster, tempfile.TemporaryFile() as out:
+        environment = {**os.environ, **cluster.environment}
+        with subprocess.Popen([BINARY, *command, "--rate", "1"], stdout=out, stderr=out, env=environment) as process:
+            try:
+                Running(process, out).waits_for("[1/", "the first keyspace is begun")
+            finally:
+                process.kill()
+        for node in cluster.running.values():
+            read = cluster.coterie("kv", "get", "main", "key", "--endpoints", f"{node}:7070")
+            claim(read.code == 3, "each node requires a login", read)
+        cluster.environment |= ROOT
+        does(cluster, *command)
+        check_app(cluster)
+
+
+def users_who_were_created_first_become_those_of_the_backup(home):
+    backup = home / "encrypted", "--key-file", home / "key"
+    with Cluster(1) as cluster:
+        add_users(cluster, "root", "app", "other")
+        does(cluster, "user", "grant", "app", "all", "postgres")
+        enable_authentication(cluster)
+        refuses(cluster, "other IDs here: app", *backup, "--keyspace", "postgres", "--as", "copy")
+        refuses(cluster, "--replace", *backup, "--users")
+        refuses(cluster, "data: other", *backup, "--everything")
+        does(cluster, "user", "remove", "other")
+        does(cluster, "backup", "restore", *backup, "--everything")
+        check_app(cluster)
+        does(cluster, "backup", "restore", *backup, "--keyspace", "postgres", "--as", "copy")
+
+
+def access_survives_a_restore():
+    with tempfile.TemporaryDirectory() as directory:
+        home = Path(directory)
+        (home / "key").write_text(os.urandom(32).hex())
+        with Cluster(1) as cluster:
+            add_users(cluster, "root", "app")
+            enable_authentication(cluster)
+            claim(query(cluster, "root", TABLES) is None, "the tables are created")
+            does(cluster, "kv", "put", "main", "key", "private")
+            check_app(cluster)
+            does(cluster, "backup", "create", home / "plain")
+            does(cluster, "backup", "create", home / "named", "--keyspace", "main")
+            does(cluster, "backup", "create", home / "encrypted", "--key-file", home / "key")
+        an_open_cluster_gets_no_data(home)
+        an_interrupted_restore_leaves_nothing_open(home)
+        users_who_were_created_first_become_those_of_the_backup(home)
+
+
+def check_events(cluster, readable):
+    found = re.findall(r"address-(\w+)", does(cluster, "events", "read", "people"))
+    claim(found == readable, "only the streams that were not shredded are readable", found)
+    for keyspace in ("people", "event-keys"):
+        does(cluster, "events", "verify", keyspace)
+
+
+def append(cluster, name):
+    does(cluster, "events", "append", "people", f"person-{name}", "Moved", f'"address-{name}"')
+
+
+def shredded_events_stay_shredded():
+    with tempfile.TemporaryDirectory() as directory:
+        home = Path(directory)
+        (home / "key").write_text(os.urandom(32).hex())
+        key = "--key-file", home / "key"
+        restore = "--keyspace", "people,event-keys", "--replace", "--scratch", home, *key
+        monday, tuesday, wednesday = (home / "backups" / day for day in ("monday", "tuesday", "wednesday"))
+        with Cluster(1) as cluster:
+            does(cluster, "keyspace", "create", "people", "--model", "events")
+            does(cluster, "events", "encrypt", "people", "person-")
+            for name in ("ann", "bob"):
+                append(cluster, name)
+            does(cluster, "backup", "create", monday, *key)
+            does(cluster, "backup", "create", tuesday, "--since", monday, *key)
+            with archiving(cluster, tuesday, *key):
+                for name in ("cy", "di"):
+                    append(cluster, name)
+                moment = wait_until_archived(cluster, tuesday, *key)
+                wait_until_archived(cluster, tuesday, *key)
+            for name in ("ann", "cy"):
+                does(cluster, "events", "shred", "people", f"person-{name}")
+            # The cluster also remembers the shred of a key that Monday's backup does not have.
+            does(cluster, "backup", "restore", monday, *restore)
+            check_events(cluster, ["bob"])
+            does(cluster, "backup", "restore", tuesday, *restore, "--at", moment)
+            check_events(cluster, ["bob", "di"])
+            created = cluster.coterie("backup", "create", wednesday, *key)
+            claim(created.code == 0 and "Warning" not in created.err, "the next backup erases the keys", created)
+        for backup, at, readable in ((monday, (), ["bob"]), (tuesday, ("--at", moment), ["bob", "di"])):
+            with Cluster(1) as cluster:
+                does(cluster, "backup", "restore", backup, *restore, *at)
+                check_events(cluster, readable)
+                verified = subprocess.run([BINARY, "backup", "verify", backup, *key], capture_output=True, text=True, check=False)
+                claim(verified.returncode == 0, "the rewritten backup is sound", verified)
+        claim(not list(home.glob("coterie-restore-*")), "no temporary copy is left")
+
+
+if __name__ == "__main__":
+    main(access_survives_a_restore, shredded_events_stay_shredded)
