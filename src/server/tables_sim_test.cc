@@ -298,6 +298,28 @@ TEST(TablesSim, KeepsLocalWritesUnderFaults) {
   }
 }
 
+Task<void> ExpectNoLocalWrite(World* world, int node) {
+  const CqlReply reply = co_await ExchangeCql(world, fmt::format("10.0.0.{}", node),
+                                              "INSERT INTO k.t (p, c, v) VALUES (1, 1, 1)",
+                                              kLocalLevels.quorum, kLocalLevels.serial);
+  EXPECT_FALSE(reply.ok) << "through node " << node;
+}
+
+TEST(TablesSim, RemoteReplicasAcknowledgeNoLocalWrites) {
+  TablesRun run(1, kLocalLevels);
+  testing::Cluster& cluster = run.cluster();
+  for (int node = 1; node <= kTablesNodes; ++node) {
+    for (int other = 1; other <= kTablesNodes; ++other) {
+      if (other != node)
+        cluster.sim().CutBoth(cluster.handles().at(NodeId(node)),
+                              cluster.handles().at(NodeId(other)));
+    }
+    cluster.Ask([node](World& world) { return ExpectNoLocalWrite(&world, node); });
+    cluster.sim().HealAll();
+    cluster.sim().RunFor(10s);
+  }
+}
+
 /// A counter that only transactions raise. Its history is linearizable if no step is taken twice,
 /// and no request sees less than one that ended before it began.
 struct SerialCounter {
