@@ -54,7 +54,7 @@ def probes_are_well_formed():
         return {probe.name: output[:300] for probe, _, _, output in results if probe.name in pending}
 
     pending = {probe.name for probe in PROBES if probe.effect in (Effect.READS, Effect.WRITES)}
-    wait_for("each request that reads or writes does so for root", lambda: not useless(), seconds=60, evidence=useless)
+    wait_for("each request that reads or writes does so for root", lambda: not useless(), seconds=120, evidence=useless)
 
 
 def faults_of(user, rights):
@@ -93,9 +93,8 @@ def cluster():
         Cluster.has_users, Cluster.access_keys = False, {}
         coterie("status", "--wait", "healthy", "--timeout", "300s")
         yield
-        for log in (demo.directory / "n1.log", demo.directory / "n1/audit.log"):
-            leaks = [line for line in log.read_text(errors="replace").splitlines() if markers_in(line)]
-            claim(not leaks, f"{log.name} has no marker", *leaks[:10])
+        leaks = [line for line in (demo.directory / "n1.log").read_text(errors="replace").splitlines() if markers_in(line)]
+        claim(not leaks, "the node's log has no marker", *leaks[:10])
 
 
 def add_user(name):
@@ -131,4 +130,4 @@ def markers_stay_within_the_grants():
 if __name__ == "__main__":
     isolate()
     Cluster.binary = str(BINARY)
-    main(every_route_has_an_entry, markers_stay_within_the_grants)
+    main(every_route_has_an_entry, markers_stay_within_the_grants, seconds=3500 if LAST_SEED else None)

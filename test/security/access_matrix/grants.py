@@ -63,7 +63,7 @@ def etcd_grant(user, draw):
 
 
 def redis_grant(user, draw):
-    prefix, commands = draw.choice(["", "", *PAIR]), draw.choice(["+@all", "+@read +@connection"])
+    prefix, commands = draw.choice(["", "", *PAIR]), draw.choice(["+@all", "-@all +@read +@connection"])
     redis(0, f"ACL SETUSER {user} ~{prefix}* {commands}")
     places = {name for keyspace in REDIS_DATABASES for name in places_in(keyspace, prefix)}
     return rights_on(f"ACL SETUSER ~{prefix}* {commands}", places, True, commands == "+@all")

@@ -22,6 +22,7 @@ PAIR = ("one", "two")
 REDIS_DATABASES = {"redis": 0, "cart": 9}
 KEYSPACES = ("main", "redis", "cart", "ranges", "shop", "wide", "streams", "eventstore", "coterie-files", "coterie-mesh", "sagas", "source",
              "copy")
+QUEUE_PARTITIONS = 4
 SAGA = {"saga": "order", "steps": [{"id": "pay", "signal": "paid"}]}
 
 
@@ -50,7 +51,7 @@ def attempt(call, *arguments):
         return str(error)
 
 
-def etcd(user, path, **body):
+def etcd(user, path, /, **body):
     login = json.dumps({"name": user, "password": f"{user}-password"}).encode()
     token = json.loads(request(2379, "POST", "/v3/auth/authenticate", login, {}))["token"]
     return request(2379, "POST", f"/v3/{path}", json.dumps(body).encode(), {"Authorization": token})
@@ -83,8 +84,8 @@ def produce(topic, user, value):
     return broker(user).produce(topic, batch([(int(time.time() * 1000), None, value.encode())]))
 
 
-def fetch(topic, user):
-    return broker(user).fetch(topic)
+def fetch(topic, user, partitions=1):
+    return [broker(user).fetch(topic, partition=partition) for partition in range(partitions)]
 
 
 def kurrent(user, method, *messages):
@@ -154,7 +155,7 @@ PLACES = {place.name: place for place in [
     # A policy hides this row of the table `one` from every role.
     Place("sql hidden", "shop", "", lambda user: sql(user, "SELECT value FROM one WHERE is_hidden"),
           lambda user, text: sql(user, f"INSERT INTO one VALUES ('{text}', true)")),
-    Place("queue", "streams", "jobs", partial(fetch, "jobs"),
+    Place("queue", "streams", "jobs", partial(fetch, "jobs", partitions=QUEUE_PARTITIONS),
           lambda user, text: web(7072, "POST", "/v1/queues/jobs/messages", text.encode(), user)),
     Place("tree", "coterie-files", "tree/", lambda user: web(9870, "GET", "/webhdfs/v1/tree?op=LISTSTATUS", user=user),
           lambda user, text: web(9870, "PUT", f"/webhdfs/v1/tree/{text}?op=CREATE", text.encode(), user)),
@@ -174,8 +175,8 @@ def places_in(keyspace, key=""):
 
 def create_places():
     coterie("keyspace", "create", "cart", "--replication", "leaderless", "--redis-database", str(REDIS_DATABASES["cart"]))
-    for keyspace, *options in (("ranges", "--partition", "range", "--split-at", f"two/{marker('ranges two')}"), ("source",),
-                               ("eventstore", "--model", "events")):
+    for keyspace, *options in (("ranges", "--replication", "raft", "--partition", "range", "--split-at", f"two/{marker('ranges two')}"),
+                               ("source", "--replication", "raft"), ("eventstore", "--model", "events")):
         coterie("keyspace", "create", keyspace, *options, "--redis-database", "none")
     sql("root", "CREATE DATABASE shop", database="postgres")
     cql("root", "CREATE KEYSPACE wide WITH replication = {'class': 'SimpleStrategy', 'replication_factor': 1}")
