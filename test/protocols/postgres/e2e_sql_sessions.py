@@ -104,7 +104,7 @@ def locks_serialize_writers(demo):
 
 def roles_have_single_privileges(demo):
     with session(demo) as admin, session(demo) as clerk:
-        expect(admin, "CREATE TABLE note (id serial PRIMARY KEY, n int); CREATE ROLE clerk")
+        expect(admin, "CREATE TABLE note (id serial PRIMARY KEY, n int); CREATE ROLE clerk; GRANT USAGE ON note_id_seq TO clerk")
         expect(clerk, ("SET ROLE nosuch", "22023"), "SET ROLE 'clerk'", "RESET ALL",
                ("SELECT current_user, session_user", [("clerk", "postgres")]),
                ("CREATE TABLE own ()", "42501"), ("CREATE ROLE more", "42501"))
