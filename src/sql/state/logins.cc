@@ -44,7 +44,10 @@ SqlStatus AdmitLogin(SessionState& session) {
   session.roles.login_role = *id;
   session.roles.login_actor = session.roles.outer_actor = nullptr;
   const std::string& database = session.start.database;
-  const HeldPrivileges held = HeldOnDatabase(session, *LoginActor(session), database);
+  const ActorPtr login = LoginActor(session);
+  // Tools such as pg_dump decide by it what they may try.
+  if (!login->superuser) session.settings.SetFixed("is_superuser", "off");
+  const HeldPrivileges held = HeldOnDatabase(session, *login, database);
   if ((held.privileges & privilege::kConnect) != 0) return {};
   SqlError error{.state = "42501",
                  .message = fmt::format("permission denied for database \"{}\"", database)};
