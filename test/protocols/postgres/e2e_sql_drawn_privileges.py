@@ -105,7 +105,7 @@ def play_seeds(pair, prefix):
 
 
 def add_administrator(pair):
-    if not answer(pair.theirs, f"SELECT FROM pg_roles WHERE rolname = '{ADMIN}'")[2]:
+    if not answer(pair.theirs, f"SELECT 1 FROM pg_roles WHERE rolname = '{ADMIN}'")[2]:
         wait_for("all nodes are upgraded", lambda: not isinstance(answer(pair.ours, "SELECT pg_current_wal_lsn()"), str))
         pair.prepare(f"CREATE ROLE {ADMIN} SUPERUSER LOGIN PASSWORD '{ADMIN}'")
         pair.claim_equal("the administrator")
@@ -124,5 +124,6 @@ def with_authentication(pair):
 
 
 if __name__ == "__main__":
+    os.environ.setdefault("TABLE_SHARDS", "0")
     run_beside_postgres()
     main(without_authentication, with_authentication, cluster=Pair(), seconds=600 + 60 * (SEEDS[-1] - SEEDS[0]))
