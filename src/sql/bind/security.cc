@@ -74,24 +74,6 @@ SqlStatus CheckPolicyRecursion(const Authority& authority, const Table& table,
                                      table.name()));
 }
 
-/// The newest privileges apply to a historical read, but a dropped object has none, and a view has
-/// its query of that time.
-void WarnOfPastPrivileges(SessionState& session, Oid entry, std::string_view name) {
-  if (!session.settings.frequent().may_read_past || CurrentActor(session)->owns_all()) return;
-  const Catalog* const newest = NewerCatalogFor(session, entry);
-  const TablePtr then = session.catalog->Find(entry);
-  if (newest == nullptr || entry >= kFirstTemporaryOid) return;
-  const TablePtr now = newest->Find(entry);
-  const bool replaced =
-      then != nullptr && now != nullptr && then->stored.query() != now->stored.query();
-  if (!replaced && FindSecured(*newest, entry)) return;
-  SqlError warning{.state = "01000"};
-  warning.message =
-      fmt::format("\"{}\" was {} later, so this read uses its earlier {}", name,
-                  replaced ? "replaced" : "dropped", replaced ? "query" : "privileges");
-  session.Notice("WARNING", std::move(warning));
-}
-
 }  // namespace
 
 void Binder::UseNames(CatalogNames names) {
@@ -142,8 +124,6 @@ SqlStatus Binder::UseRelation(const Table& relation, const PgQuery__RangeVar& na
     return CheckAnyPrivilege(session_, relation, privilege::kSelect);
   if (relation.oid() < kFirstUserOid) return {};
   uses_[relation.oid()].Of(RoleFor(relation, name)).privileges |= needed;
-  if (session_.bind_trace != nullptr) return {};
-  WarnOfPastPrivileges(session_, relation.oid(), relation.name());
   return {};
 }
 
@@ -157,7 +137,6 @@ void Binder::UseColumns(const Table& relation, Privileges privilege, std::span<c
 SqlStatus Binder::UseRoutine(const catalog::Function& function) {
   if (session_.bind_trace != nullptr) return {};
   if (context_->names->bound() == nullptr) COT_TRY(CheckOpenSchemaCall(session_, function));
-  if (function.security_definer()) WarnOfPastPrivileges(session_, function.oid(), function.name());
   return CheckMayExecute(session_, function);
 }
 
