@@ -16,6 +16,7 @@
 #include "sql/serve/cursors.h"
 #include "sql/serve/online_index.h"
 #include "sql/state/advisory_locks.h"
+#include "sql/state/past_reads.h"
 #include "sql/state/rights.h"
 #include "sql/system/sequence_functions.h"
 
@@ -67,7 +68,8 @@ bool WritesOnlyTemporaryTables(const Statement& statement) {
 
 SqlStatus CheckMayWrite(const SessionState& session, const Statement& statement) {
   if (!statement.writes && !statement.locks) return {};
-  const bool past = !session.settings.Get("coterie.as_of").empty();
+  const bool has_as_of = !session.settings.Get("coterie.as_of").empty();
+  const bool past = has_as_of || PastReadTime(session) != clock::HybridTime();
   if (!past && !session.settings.IsOn("transaction_read_only")) return {};
   if (!past && session.settings.Get("coterie.max_staleness") == "0" &&
       WritesOnlyTemporaryTables(statement)) {
@@ -78,7 +80,7 @@ SqlStatus CheckMayWrite(const SessionState& session, const Statement& statement)
   SqlError error{.state = "25006"};
   error.message =
       fmt::format("cannot execute {} in a read-only transaction", word.empty() ? "this" : word);
-  if (past) error.hint = "The past is read until RESET coterie.as_of.";
+  if (has_as_of) error.hint = "The past is read until RESET coterie.as_of.";
   return std::unexpected(std::move(error));
 }
 

@@ -49,7 +49,11 @@ def a_grant_does_not_reach_back(demo):
     expect_at(demo, "late", after, *((text, [("masked",)]) for text in reads))
     expect_at(demo, "late", then, *((text, DENIED) for text in (*reads, "COPY card TO STDOUT", "SELECT count(*) FROM card")))
     expect_at(demo, "narrow", then, ("SELECT id FROM card", [(1,)]), (reads[0], DENIED))
-    expect_at(demo, "late", then, "BEGIN", "SELECT count(*) FROM pg_class", "RESET coterie.as_of", (reads[0], DENIED))
+    for level in ("READ COMMITTED", "REPEATABLE READ", "SERIALIZABLE"):
+        begin = (f"BEGIN ISOLATION LEVEL {level}", "SELECT count(*) FROM pg_class", "RESET coterie.as_of")
+        expect_at(demo, "late", then, *begin, (reads[0], DENIED), "ROLLBACK", *begin, ("CREATE TEMP TABLE own ()", "25006"), "ROLLBACK",
+                  *begin, "LOCK card IN ACCESS SHARE MODE", (reads[0], DENIED), "ROLLBACK",
+                  *begin, "SAVEPOINT s", ("SELECT 1 / 0", "22012"), "ROLLBACK TO s", (reads[0], DENIED))
 
 
 def a_membership_does_not_reach_back(demo):

@@ -8,6 +8,7 @@
 
 #include "sql/mutants.h"
 #include "sql/state/locks/lock_owner.h"
+#include "sql/state/past_reads.h"
 #include "sql/state/rights.h"
 #include "sql/state/session_state.h"
 #include "sql/state/work.h"
@@ -18,7 +19,10 @@ using runtime::Task;
 
 namespace {
 
-bool ReadsHistory(const Settings& settings) {
+/// With a newer catalog, such a transaction would read old rows by privileges of a later time.
+bool ReadsHistory(const SessionState& session) {
+  if (PastReadTime(session) != clock::HybridTime()) return true;
+  const Settings& settings = session.settings;
   return settings.frequent().may_read_past &&
          (!settings.Get("coterie.as_of").empty() ||
           (settings.Get("coterie.max_staleness") != "0" && settings.IsOn("transaction_read_only")));
@@ -57,7 +61,7 @@ bool SchemaLocks::IsNeeded(const LockRequest& lock) const {
   if (lock.tag.kind > LockTag::Kind::kEntry) return true;
   if (lock.tag.kind == LockTag::Kind::kRelation && lock.oid() >= kFirstTemporaryOid) return false;
   if (COT_SQL_MUTANT(kNoTableLocks) && lock.tag.kind == LockTag::Kind::kRelation) return false;
-  if (!lock.is_strong()) return !ReadsHistory(session_.settings);
+  if (!lock.is_strong()) return !ReadsHistory(session_);
   // No other session sees what this transaction has created.
   if (!HasCatalogEntry(*base_, lock.oid())) return false;
   return !owner_->Holds({.tag = lock.tag, .mode = TableLockMode::kAccessExclusive});
@@ -289,7 +293,7 @@ bool SchemaLocks::IsOutdatedBy(const Catalog& newest) {
 }
 
 Task<SqlResult<bool>> SchemaLocks::CatchUp(Work* work, bool between_statements) {
-  if (ReadsHistory(session_.settings)) {
+  if (ReadsHistory(session_)) {
     now_.must_catch_up = false;
     co_return false;
   }
