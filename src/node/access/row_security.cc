@@ -19,6 +19,19 @@ void SetRowSecurityMark(access::Users& users, const std::string& keyspace) {
   bytes = record.SerializeAsString();
 }
 
+std::vector<std::string> TakeRowSecurityMarks(access::Users& users) {
+  std::vector<std::string> marked;
+  for (auto& [keyspace, bytes] : users.databases) {
+    catalog::DatabaseSecurity record;
+    if (!record.ParseFromString(bytes) || !record.row_security()) continue;
+    marked.push_back(keyspace);
+    record.clear_row_security();
+    bytes = record.SerializeAsString();
+  }
+  std::erase_if(users.databases, [](const auto& one) { return one.second.empty(); });
+  return marked;
+}
+
 void CloseMarkedDatabases(const access::Users& users, const access::User& user,
                           access::Rights* rights) {
   if (user.sql.Has(access::SqlRole::kBypassRowSecurity)) return;

@@ -1,6 +1,7 @@
 #pragma once
 
 #include <string>
+#include <vector>
 
 #include "access/rights.h"
 #include "access/users.h"
@@ -15,6 +16,8 @@ namespace coterie::node {
 /// keyspace's history and change feed keep the rows that a policy hid.
 bool HasRowSecurityMark(const access::Users& users, const std::string& keyspace);
 void SetRowSecurityMark(access::Users& users, const std::string& keyspace);
+/// Removes all marks, and the records that hold nothing else. Returns the databases that had one.
+std::vector<std::string> TakeRowSecurityMarks(access::Users& users);
 
 /// Closes SQL's keys in all marked databases, unless the user has BYPASSRLS.
 void CloseMarkedDatabases(const access::Users& users, const access::User& user,
