@@ -56,6 +56,21 @@ def a_grant_does_not_reach_back(demo):
                   *begin, "SAVEPOINT s", ("SELECT 1 / 0", "22012"), "ROLLBACK TO s", (reads[0], DENIED))
 
 
+def every_way_to_the_past_is_checked(demo):
+    with session(demo) as admin:
+        expect(admin, "CREATE ROLE curious; CREATE TABLE pin AS SELECT 'secret' AS code; ANALYZE pin")
+        then = moment(admin)
+        expect(admin, "UPDATE pin SET code = 'masked'; GRANT SELECT ON pin TO curious")
+        then_ms = int(ask(admin, f"SELECT floor(extract(epoch FROM timestamptz '{then}') * 1000)")[0][0])
+    await_on_other_node(demo, "has_table_privilege('curious', 'pin', 'SELECT')")
+    past, denied = f"SET LOCAL coterie.as_of = '{then}'", ("TABLE pin", DENIED)
+    for steps in ((past, denied), (past, ("EXECUTE early", DENIED)), (past, ("DECLARE c CURSOR WITH HOLD FOR TABLE pin", DENIED)),
+                  (past, ("DO $$BEGIN PERFORM FROM pin; END$$", DENIED)), (past, "SAVEPOINT s", denied, "ROLLBACK TO s", denied),
+                  (past, ("SELECT count(*) FROM pg_stats WHERE tablename = 'pin'", [(0,)])),
+                  ("SET TRANSACTION ISOLATION LEVEL REPEATABLE READ", f"SET TRANSACTION SNAPSHOT '{then_ms << 16:X}-0-0-0-0'", denied)):
+        expect_at(demo, "curious", "", "PREPARE early AS TABLE pin", ("EXECUTE early", [("masked",)]), "BEGIN", *steps)
+
+
 def a_membership_does_not_reach_back(demo):
     with session(demo) as admin:
         expect(admin, "CREATE ROLE staff; CREATE ROLE veteran IN ROLE staff; CREATE ROLE newcomer; CREATE ROLE auditor; CREATE ROLE tenant",
@@ -96,5 +111,5 @@ def what_is_gone_is_for_its_owner(demo):
 
 
 if __name__ == "__main__":
-    main(prepare, a_grant_does_not_reach_back, a_membership_does_not_reach_back, what_is_gone_is_for_its_owner,
-         cluster=SqlCluster(nodes=2, stable_leaders=True))
+    main(prepare, a_grant_does_not_reach_back, every_way_to_the_past_is_checked, a_membership_does_not_reach_back,
+         what_is_gone_is_for_its_owner, cluster=SqlCluster(nodes=2, stable_leaders=True))
