@@ -56,7 +56,11 @@ RoleSet ReachedRoles(const SessionState& session, RoleId role, access::Follow fo
   const std::optional<access::Principal> principal = FindPrincipal(users, role);
   RoleSet out = principal ? RolesOf(users, *principal, follow) : RoleSet();
   out.insert({role, kPublicRoleId});
-  if (out.contains(OwnerOf(DatabaseSecurityIn(users, session.start.database).security())))
+  const RoleId owner = OwnerOf(DatabaseSecurityIn(users, session.start.database).security());
+  if (!out.contains(owner)) return out;
+  // The owner is a member like any other, so NOINHERIT applies.
+  const std::optional<access::Principal> member = FindPrincipal(users, owner);
+  if (follow == access::Follow::kAll || !member || !member->sql().Has(access::SqlRole::kNoInherit))
     out.insert(kDatabaseOwnerRole);
   return out;
 }

@@ -68,6 +68,12 @@ Privileges KeptThroughKeyspace(const SessionState& session, RoleId grantee, AclK
   return has_rows ? (reads ? privilege::kSelect : 0) | (writes ? changes : 0) : 0;
 }
 
+Privileges HeldByDataRoles(const Actor& actor, AclKind kind) {
+  const Privileges on_relations = (actor.roles.contains(kReadAllRole) ? privilege::kSelect : 0) |
+                                  (actor.roles.contains(kWriteAllRole) ? privilege::kChanges : 0);
+  return kind == AclKind::kSchema && on_relations != 0 ? privilege::kUsage : on_relations;
+}
+
 }  // namespace
 
 SqlResult<GrantClause> ReadGrantClause(const PgQuery__GrantStmt& s, const SessionState& session,
@@ -129,7 +135,8 @@ SqlStatus ApplyGrantClause(SessionState& session, const Actor& actor, bool as_ow
   if (options == 0 && !as_owner) {
     HeldPrivileges held = HeldBy(actor.roles, *acl, object.owner);
     if (object.of_table != nullptr) held |= HeldBy(actor.roles, *object.of_table, object.owner);
-    if ((held.privileges | held.grantable) == 0) return DenyPrivilege(object.word, object.name);
+    const Privileges any = held.privileges | held.grantable | HeldByDataRoles(actor, object.kind);
+    if ((any & AllPrivilegesOf(object.kind)) == 0) return DenyPrivilege(object.word, object.name);
   }
   const bool lacks = options != privileges && (options == 0 || !clause.all);
   if (lacks && object.warns) WarnOfMissingOptions(session, clause, options == 0, object.name);

@@ -239,9 +239,11 @@ class Granter {
     }
     for (int i = 0; i < relation->columns_size(); ++i) {
       catalog::Column& column = *relation->mutable_columns(i);
-      // A REVOKE on the table is one on each of its columns too.
-      const Privileges implied =
-          !clause_.is_grant && column.has_acl() ? clause_.On(AclKind::kColumn) : 0;
+      // A REVOKE on the table is one on each of its columns too, which only the owner is sure to be
+      // allowed.
+      const bool matters = column.has_acl() || (table.kind() != 'S' && !column.dropped() &&
+                                                !ActsAsOwner(of_table.owner()));
+      const Privileges implied = !clause_.is_grant && matters ? clause_.On(AclKind::kColumn) : 0;
       const Privileges privileges = implied | named[i];
       if (privileges == 0) continue;
       const std::string name =

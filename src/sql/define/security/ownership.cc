@@ -276,6 +276,8 @@ SqlStatus AlterObjectOwner(Definer& definer, const Node& statement) {
     return {};
   }
   COT_ASSIGN(SecuredEntry entry, FindOwnedObject(definer, s));
+  // Except on a relation, PostgreSQL lets any role name the present owner.
+  if (OwnerOf(entry.security) == to) return {};
   COT_ASSIGN(const bool changes, BeginTransfer(definer, entry, to));
   return changes ? TransferEntry(definer, std::move(entry), to) : SqlStatus();
 }

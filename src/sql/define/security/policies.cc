@@ -137,7 +137,8 @@ SqlResult<TablePtr> FindPolicyTable(Definer& definer, const PgQuery__RangeVar& n
   return table;
 }
 
-/// Of `[schema.]table.policy`, as DROP and COMMENT have it.
+/// Of `[schema.]table.policy`, as DROP and COMMENT have it. They check the owner only once they
+/// have found the policy.
 SqlResult<TablePtr> FindPolicyTable(Definer& definer, Nodes name) {
   if (name.size() > 4) return Refuse("42601", "improper relation name (too many dotted names)");
   PgQuery__RangeVar table = PG_QUERY__RANGE_VAR__INIT;
@@ -145,7 +146,8 @@ SqlResult<TablePtr> FindPolicyTable(Definer& definer, Nodes name) {
   table.relname = name[name.size() - 2]->string->sval;
   if (name.size() > 2) table.schemaname = name[name.size() - 3]->string->sval;
   if (name.size() > 3) table.catalogname = name[0]->string->sval;
-  return FindPolicyTable(definer, table);
+  COT_TRY(CheckHasOwnership(definer.session(), "row-level security"));
+  return definer.Find(table, "r");
 }
 
 /// Error: 42704.
@@ -242,6 +244,7 @@ SqlStatus CommentOnPolicy(Definer& definer, const Node& statement) {
   COT_ASSIGN(const TablePtr table, FindPolicyTable(definer, name));
   catalog::Relation changed = table->stored;
   COT_ASSIGN(catalog::Policy* const policy, FindPolicyIn(&changed, LastWord(name)));
+  COT_TRY(CheckOwner(definer.session(), *table));
   policy->set_comment(s.comment);
   definer.SetTag("COMMENT");
   return definer.Save(std::move(changed));
@@ -262,6 +265,7 @@ SqlStatus DropPolicy(Definer& definer, const Node& statement) {
     return {};
   }
   COT_TRY(policy);
+  COT_TRY(CheckOwner(definer.session(), **table));
   auto& all = *changed.mutable_policies();
   all.erase(std::ranges::find(all, (*policy)->oid(), &catalog::Policy::oid));
   return SavePolicies(definer, std::move(changed), "DROP POLICY");
