@@ -190,6 +190,12 @@ SqlResult<PolicyConditions> Binder::BindPolicies(const TablePtr& table, ColumnId
   if (!CurrentRoles(session_).row_security)
     return std::unexpected(RowSecurityIsOff(*table, *actor));
   uses_[table->oid()].has_policies = true;
+  const auto permits = [&](const catalog::Policy& policy) {
+    return !policy.restrictive() && ExpressionFor(policy, *actor, command, clause) != nullptr;
+  };
+  // The restrictive policies are then not bound, so they cannot fail the statement.
+  if (std::ranges::none_of(table->stored.policies(), permits))
+    return PolicyConditions{{.policy = "", .holds = NoRowPasses()}};
   Exprs permissive;
   PolicyConditions out;
   const Authority::Expanding expanding{.table = table->oid(), .outer = authority_.expanding};
@@ -206,7 +212,6 @@ SqlResult<PolicyConditions> Binder::BindPolicies(const TablePtr& table, ColumnId
       permissive.push_back(std::move(holds));
     }
   }
-  if (permissive.empty()) return PolicyConditions{{.policy = "", .holds = NoRowPasses()}};
   ExprPtr any = permissive.size() == 1
                     ? permissive[0]
                     : Expr::Make(Expr::Kind::kOr, type_oid::kBool, std::move(permissive));
