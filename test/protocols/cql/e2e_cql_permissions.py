@@ -16,8 +16,9 @@ SCHEMA = [
     "CREATE TYPE IF NOT EXISTS app.point (x int)",
 ]
 RESOURCES = {"t": "app.t", "u": "app.u", "app": "KEYSPACE app", "other": "KEYSPACE other", "all": "ALL KEYSPACES"}
-PARENTS = {"t": "app", "u": "app", "x": "app", "app": "all", "other": "all", "fresh": "all"}
-GRANTS = [None, *((permission, resource) for resource in RESOURCES for permission in ("SELECT", "MODIFY", "ALL"))]
+PARENTS = {"t": "app", "u": "app", "x": "app", "app": "all", "other": "all", "fresh": "all", "all": "cluster"}
+CLUSTER = ("ALL", "cluster")  # roles belong to all protocols, so no GRANT allows changing them
+GRANTS = [None, CLUSTER, *((permission, resource) for resource in RESOURCES for permission in ("SELECT", "MODIFY", "ALL"))]
 READ, WRITE, CHANGE, ADMINISTER = ("SELECT", "t"), ("MODIFY", "t"), ("ALL", "t"), ("ALL", "all")
 # Each statement with what it needs. A user that may run them all can run them in this order.
 STATEMENTS = [
@@ -55,20 +56,21 @@ STATEMENTS = [
     ("ALTER TYPE point ADD y int", ("ALL", "app")),
     ("DROP TYPE point", ("ALL", "app")),
     ("ALTER KEYSPACE app WITH durable_writes = true", ("ALL", "app")),
-    ("CREATE ROLE made", ADMINISTER),
-    ("CREATE USER guest WITH PASSWORD 'secret'", ADMINISTER),
-    ("ALTER ROLE guest WITH PASSWORD = 'other'", ADMINISTER),
-    ("ALTER ROLE {user} WITH SUPERUSER = false", ADMINISTER),
-    ("GRANT SELECT ON u TO made", ADMINISTER),
-    ("REVOKE SELECT ON u FROM made", ADMINISTER),
-    ("GRANT made TO guest", ADMINISTER),
-    ("REVOKE made FROM guest", ADMINISTER),
+    ("CREATE ROLE made", CLUSTER),
+    ("CREATE USER guest WITH PASSWORD 'secret'", CLUSTER),
+    ("ALTER ROLE guest WITH PASSWORD = 'other'", CLUSTER),
+    ("ALTER ROLE {user} WITH SUPERUSER = false", CLUSTER),
+    ("GRANT SELECT ON u TO {user}", ADMINISTER),
+    ("REVOKE SELECT ON u FROM {user}", ADMINISTER),
+    ("GRANT made TO guest", CLUSTER),
+    ("REVOKE made FROM guest", CLUSTER),
     ("LIST ROLES", ADMINISTER),
     ("LIST USERS", ADMINISTER),
     ("LIST ALL PERMISSIONS", ADMINISTER),
-    ("DROP ROLE made", ADMINISTER),
-    ("DROP USER guest", ADMINISTER),
+    ("DROP ROLE made", CLUSTER),
+    ("DROP USER guest", CLUSTER),
     (f"CREATE KEYSPACE fresh WITH {REPLICATION.replace('{', '{{').replace('}', '}}')}", ("ALL", "fresh")),
+    ("DROP KEYSPACE IF EXISTS fresh", ("ALL", "fresh")),
     ("DROP KEYSPACE app", ("ALL", "app")),
 ]
 
@@ -106,7 +108,9 @@ def covers(grant, needed):
 def each_statement_needs_its_grant(demo):
     for number, grant in enumerate(GRANTS):
         root, user = as_root(demo), f"user{number}"
-        add_user(root, user, *([f"{grant[0]} ON {RESOURCES[grant[1]]}"] if grant else []))
+        add_user(root, user, *([f"{grant[0]} ON {RESOURCES[grant[1]]}"] if grant not in (None, CLUSTER) else []))
+        if grant == CLUSTER:
+            does(demo, "user", "grant", user, "all", "*")
         session = log_in(demo, user)
         for text, *needs in STATEMENTS:
             error = error_of(session, text.format(user=user))
@@ -171,12 +175,11 @@ def events_and_prepare_end_with_the_login(demo):
 
 def a_revoke_says_if_it_removes_nothing(demo):
     root = as_root(demo)
-    root.execute("CREATE TABLE app.brief (k int PRIMARY KEY)")
-    add_user(root, "holder", "SELECT ON KEYSPACE app", "MODIFY ON app.brief")
+    add_user(root, "holder", "SELECT ON KEYSPACE app")
+    does(demo, "user", "grant", "holder", "write", "app", "--key", "brief")
     warnings = root.execute("REVOKE SELECT ON app.t FROM holder").response_future.warnings
     claim(warnings == ["Role 'holder' was not granted SELECT on <table app.t>"], "it warns as Cassandra does", warnings)
-    root.execute("DROP TABLE app.brief")
-    claim(not root.execute("REVOKE MODIFY ON app.brief FROM holder").response_future.warnings, "a dropped table's grant can be revoked")
+    claim(not root.execute("REVOKE MODIFY ON app.brief FROM holder").response_future.warnings, "a missing table's grant can be revoked")
     listed = list(root.execute("LIST ALL PERMISSIONS OF holder"))
     claim(listed == [("holder", "holder", "<keyspace app>", "SELECT")], "the other grant is left", listed)
 
