@@ -200,6 +200,15 @@ std::optional<std::string> ApplyOwnRule(access::User& user, std::string_view rul
   return "";
 }
 
+/// Whether a rule adds a command or category before any rule has decided all commands.
+bool AddsToEarlierCommands(std::span<const std::string> rules) {
+  for (const std::string& rule : rules) {
+    if (IsListed("+@all -@all allcommands nocommands reset", rule)) return false;
+    if (rule.starts_with('+')) return true;
+  }
+  return false;
+}
+
 }  // namespace
 
 std::span<const std::string_view> AllCategories() { return kCategories; }
@@ -349,6 +358,11 @@ std::string WhyUnenforced(const access::Users& users, std::string_view name,
       AclRules(after.redis_rules).restricts() && after.redis_rules != before.redis_rules;
   if (restricts && after.roles.contains(access::kRoot)) {
     return "A user with the role 'root' may use every command and channel; revoke the role first";
+  }
+  // A user that another protocol created has all commands, where one of Redis starts with none.
+  if (name != "default" && AclRules(before.redis_rules).commands() == "+@all" &&
+      AddsToEarlierCommands(rules)) {
+    return "The user may use all commands, so adding some would not restrict it; begin with -@all";
   }
   const bool resets = std::ranges::any_of(rules, [](const std::string& rule) {
     return IsWord(rule, "reset") || IsWord(rule, "resetkeys");

@@ -75,6 +75,17 @@ def other_protocols_grants_give_no_channels(demo):
         claim(client(*script) == 0, "until the user is given channels")
 
 
+def added_commands_do_not_leave_a_user_with_all(demo):
+    demo.add("viewer", None)
+    for rules in (["~*", "+@read"], ["~*", "-del", "+get"]):
+        claim("-@all" in (reply := demo.root("ACL", "SETUSER", "viewer", *rules)), f"{rules} are refused", reply)
+    claim(denied(demo.client("viewer")("GET", "k")), "and give nothing")
+    for rules in (["~*", "-@all", "+@read"], ["+ping"]):
+        claim(demo.root("ACL", "SETUSER", "viewer", *rules) == "OK", f"{rules} are accepted")
+    client = demo.client("viewer", ("GET", "absent"), ("PING",))
+    claim(denied(client("FLUSHDB")), "it has only those commands")
+
+
 if __name__ == "__main__":
     main(
         a_pattern_covers_databases_that_are_created_later,
@@ -82,5 +93,6 @@ if __name__ == "__main__":
         move_and_copy_need_their_target_key,
         a_grant_on_the_default_databases_gains_no_others,
         other_protocols_grants_give_no_channels,
+        added_commands_do_not_leave_a_user_with_all,
         cluster=Cluster(),
     )
