@@ -7,7 +7,7 @@ import shlex
 from demo_cluster import claim, does, main, run
 from protocols.redis.e2e_redis_permissions import Cluster
 
-ODD_NAME = "o'neil \"$(x)\""
+ODD_NAME = 'o\'neil "$(x)"'
 
 
 def findings(demo, about, *options):
@@ -23,8 +23,10 @@ def psql(demo, user, text):
 
 def wide_grants_are_listed_with_their_replacements(demo):
     psql(demo, "root", "CREATE TABLE pay AS SELECT 9 AS amount")
-    for text in ("CREATE KEYSPACE shop WITH replication = {'class': 'SimpleStrategy', 'replication_factor': 1}",
-                 "CREATE TABLE shop.items (k int PRIMARY KEY)"):
+    for text in (
+        "CREATE KEYSPACE shop WITH replication = {'class': 'SimpleStrategy', 'replication_factor': 1}",
+        "CREATE TABLE shop.items (k int PRIMARY KEY)",
+    ):
         done = run("curl", "-fsS", "-u", "root:pw", "-d", text, f"http://{demo.host}:7070/keyspaces/shop/cql")
         claim(done.code == 0, text, done)
     demo.add("fine", ["admin", "*"])
