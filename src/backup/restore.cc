@@ -421,7 +421,11 @@ void EndProgress() {
 
 Status CheckKeyspaceRestore(const RestoreSpec& spec, AdminSession& session, OpenBackup& backup,
                             const BackedUpKeyspace& from, const std::string& name) {
-  return KeyspaceRestore(spec, session, backup, from, name).Check();
+  COT_TRY(KeyspaceRestore(spec, session, backup, from, name).Check());
+  // A Redis database that is in use would otherwise refuse only the first block.
+  const Result<Json> there = DeclaredKeyspace(spec.cluster, name);
+  if (spec.replace || !there || !HasRedisModel(*there)) return Ok();
+  return CheckEmpty({.session = session, .cluster = spec.cluster}, *there);
 }
 
 Result<std::string> RestoreKeyspace(const RestoreSpec& spec, AdminSession& session,

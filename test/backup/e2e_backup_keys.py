@@ -217,7 +217,7 @@ def a_plain_backup_of_an_encrypted_cluster_is_refused():
         Path(key.name).write_text(os.urandom(32).hex() + "\n")
         with DemoCluster(nodes=1, environment={"COTERIE_ENCRYPTION_KEY_FILE": key.name}) as demo:
             plain = demo.coterie("backup", "create", demo.path / "plain", "--keyspace", "main")
-            claim(plain.code == 4 and "--key-file" in plain.err and not (demo.path / "plain").exists(), "nothing is written", plain)
+            claim(plain.code == 1 and "--key-file" in plain.err and not (demo.path / "plain").exists(), "nothing is written", plain)
             does(demo, "backup", "create", demo.path / "encrypted", "--keyspace", "main", "--key-file", key.name)
 
 

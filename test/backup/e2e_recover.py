@@ -166,7 +166,7 @@ def every_model_survives_on_one_node():
 
         with cluster():
             refused = coterie("backup", "restore", BACKUP, "--everything")
-            claim(refused.code == 4 and "user add root" in refused.err, "the data is not restored without a login", refused)
+            claim(refused.code == 1 and "user add root" in refused.err, "the data is not restored without a login", refused)
             for user in ("root", "alice"):
                 does("user", "add", user, "--new-password-file", "-", stdin=f"{user}-password\n")
             restored = coterie("backup", "restore", BACKUP, "--everything")

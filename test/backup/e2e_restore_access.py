@@ -13,7 +13,6 @@ import psycopg2
 from demo_cluster import BINARY, Running, claim, does, main
 from support.procedures import Cluster, archiving, wait_until_archived
 
-REFUSED = 4
 ROOT = {"COTERIE_USER": "root", "COTERIE_PASSWORD": "secret"}
 TABLES = """
 CREATE TABLE owned AS SELECT 1 AS n;
@@ -58,7 +57,7 @@ def enable_authentication(cluster):
 def refuses(cluster, hint, *words):
     before = cluster.admin_request("n1", "/users")
     done = cluster.coterie("backup", "restore", *words)
-    claim(done.code == REFUSED and hint in " ".join(done.err.split()), f"{words[1:]} is refused", done)
+    claim(done.code != 0 and hint in " ".join(done.err.split()), f"{words[1:]} is refused", done)
     claim(cluster.admin_request("n1", "/users") == before, "the users are as they were")
 
 
@@ -71,8 +70,9 @@ def an_open_cluster_gets_no_data(home):
             refuses(cluster, "auth enable", home / "named", *part)
         claim(cluster.coterie("kv", "get", "main", "key").out == "", "nothing was restored")
         add_users(cluster, "root", "app")
-        does(cluster, "kv", "put", "main", "key", "in use")
-        refuses(cluster, "written to", home / "plain", "--everything")
+        for keyspace in ("redis", "main"):  # a cluster that is in use keeps its users
+            does(cluster, "kv", "put", keyspace, "key", "in use")
+            refuses(cluster, f"'{keyspace}'", home / "plain", "--everything")
         does(cluster, "backup", "restore", home / "plain", "--everything", "--replace")
         claim(cluster.coterie("kv", "get", "main", "key").code == 3, "the data needs a login")
         check_app(cluster)

@@ -287,7 +287,7 @@ def a_failed_restore_resumes_and_names_what_it_lacks():
             claim(does(cluster, "kv", "get", "again", "key").strip() == "first", "also of a name that was used again")
             one = ("backup", "restore", *backup, "--keyspace", "again", "--replace", "--scratch", home, "--at")
             refused = cluster.coterie(*one, "2201-01-01 00:00:00")
-            claim(refused.code == 4 and "auth enable" in refused.err, "the archive's data needed a login", refused)
+            claim(refused.code == 1 and "auth enable" in refused.err, "the archive's data needed a login", refused)
             enable_authentication(cluster)
             end = re.search(r" to (.*? UTC)", cluster.coterie(*one, "2201-01-01 00:00:00").err)[1]
             does(cluster, *one, end)

@@ -290,7 +290,7 @@ AsyncResponse RestoreUsers(Call* call, Texts texts, bool check) {
     if (keeps_keys) with_keys = node::ImportAccessKeys(from, done.with_saved_keys, users);
     return Ok();
   };
-  COT_CO_TRY(co_await control.TryChange(restore, call->deadline));
+  COT_CO_TRY(co_await control.TryChange(restore, call->deadline, call->author()));
   json::Object reply = RestoredJson(done);
   reply.Add("access_keys", json::ArrayOf(with_keys));
   const access::User* const caller = control.users().Find(options.caller);
