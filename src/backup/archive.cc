@@ -225,6 +225,12 @@ bool BackupArchive::CheckCluster() {
   if (!status) return false;
   const auto version = static_cast<std::uint32_t>((*status)["active_version"].Int());
   version_12_ = version_12_ || HasFeature(version, Feature::kHistoryHolds);
+  version_ = std::max(version_, version);
+  if (!(*status)["encryption"].IsNull() && backup_.key().secret.empty()) {
+    write_error_ = Error{ErrorCode::kInvalidArgument, Outcome::kNotApplied,
+                         "The cluster encrypts its data, so an archive must be encrypted too. "
+                         "Create a backup with --key-file, and archive that."};
+  }
   std::string& id = backup_.manifest.cluster_id;
   if (id.empty()) id = (*status)["cluster_id"].Text();
   // An empty cluster that has replaced a lost one must not pass for one that dropped everything.
@@ -476,7 +482,7 @@ Status BackupArchive::Keep() {
     if (one->cursor == node::backup::kCursorWithInternal)
       keyspace->declared.Replace("archives_internal", true);
     if (!version_12_) continue;
-    RecordVersionOfKeyspace(MinVersionOf(Feature::kHistoryHolds), keyspace->declared);
+    RecordVersionOfKeyspace(version_, keyspace->declared);
     COT_TRY(IndexArchive(backup_.places(), backup_.dir(), manifest, backup_.key(), *keyspace));
   }
   COT_TRY(WriteManifest(backup_.places(), backup_.dir(), manifest, backup_.key()));

@@ -87,7 +87,8 @@ class BackupArchive {
   ArchiveHolds holds_;
   ClusterChanges cluster_changes_;
   bool whole_ = true;        // no keyspaces were named
-  bool version_12_ = false;  // until then, the files stay readable by version 11
+  bool version_12_ = false;    // until then, the files stay readable by version 11
+  std::uint32_t version_ = 0;  // the highest active one that was seen
   bool stopping_ = false;
   bool cluster_error_reported_ = false;
   std::string copying_;               // the keyspace that is being copied, if it has a hold

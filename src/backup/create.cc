@@ -231,14 +231,9 @@ Status RecordAuthentication(const ClusterChoice& cluster, BackupManifest& manife
   return Ok();
 }
 
-/// `nodes` are from before the copy, during which the version may have risen.
-Status RecordVersionOfKeyspaces(const ClusterChoice& cluster, const std::vector<NodeView>& nodes,
-                                BackupManifest& manifest) {
-  std::uint32_t version = 0;
-  for (const NodeView& node : nodes) version = std::max(version, ReportedVersionOf(node));
-  if (!IsRecordedVersion(version)) {
-    COT_ASSIGN(version, ActiveVersionOf(cluster));
-  }
+/// Asks again, since the version may have risen during the copy.
+Status RecordVersionOfKeyspaces(const ClusterChoice& cluster, BackupManifest& manifest) {
+  COT_ASSIGN(const std::uint32_t version, ActiveVersionOf(cluster));
   for (BackedUpKeyspace& keyspace : manifest.keyspaces)
     RecordVersionOfKeyspace(version, keyspace.declared);
   return Ok();
@@ -310,7 +305,7 @@ Result<BackupManifest> CreateBackup(const BackupSpec& spec, AdminSession& sessio
              CopyKeyspaces(spec, copy, keyspaces, map["version"].Int(), *backup));
   if (may_have_effects) effects.FindNewUsers();
   COT_TRY(effects.Archive());
-  COT_TRY(RecordVersionOfKeyspaces(spec.cluster, nodes, manifest));
+  COT_TRY(RecordVersionOfKeyspaces(spec.cluster, manifest));
   COT_TRY(spec.keyspaces.empty() ? CopyCluster(spec.cluster, manifest)
                                  : RecordAuthentication(spec.cluster, manifest));
   for (const BackupManifest::Unreadable& keyspace : unreadable) {
