@@ -27,9 +27,9 @@ CREATE POLICY odd_rows ON limited AS RESTRICTIVE TO app USING (n % 2 = 1)"""
 APP_SEES = {"owned": [(1,)], "hidden": "42501", "limited": [(3,)]}
 
 
-def query(cluster, user, text):
+def query(cluster, user, text, database="postgres"):
     """The rows, or the SQLSTATE."""
-    connection = psycopg2.connect(host=cluster.host(), user=user, password="secret", dbname="postgres")
+    connection = psycopg2.connect(host=cluster.host(), user=user, password="secret", dbname=database)
     with contextlib.closing(connection), connection.cursor() as cursor:
         connection.autocommit = True
         try:
@@ -42,6 +42,12 @@ def query(cluster, user, text):
 def check_app(cluster):
     seen = {table: query(cluster, "app", f"TABLE {table}") for table in APP_SEES}
     claim(seen == APP_SEES, "app has the access that it had", seen)
+    owner = query(cluster, "app", "SELECT pg_get_userbyid(datdba) FROM pg_database WHERE datname = 'app'", "app")
+    claim(owner == [("app",)], "and owns its database", owner)
+
+
+def create_database(cluster):
+    claim(query(cluster, "root", "CREATE DATABASE app OWNER app") is None, "the database is created")
 
 
 def add_users(cluster, *names):
@@ -101,6 +107,7 @@ def users_who_were_created_first_become_those_of_the_backup(home):
         add_users(cluster, "root", "app", "other")
         does(cluster, "user", "grant", "app", "all", "postgres")
         enable_authentication(cluster)
+        create_database(cluster)
         refuses(cluster, "other IDs here: app", *backup, "--keyspace", "postgres", "--as", "copy")
         refuses(cluster, "--replace", *backup, "--users")
         refuses(cluster, "data: other", *backup, "--everything")
@@ -118,6 +125,7 @@ def access_survives_a_restore():
             add_users(cluster, "root", "app")
             enable_authentication(cluster)
             claim(query(cluster, "root", TABLES) is None, "the tables are created")
+            create_database(cluster)
             does(cluster, "kv", "put", "main", "key", "private")
             check_app(cluster)
             does(cluster, "backup", "create", home / "plain")

@@ -69,7 +69,7 @@ def newer_databases_and_users_are_not_restored():
             await_version(demo, 11)
             for words in [(later, "--everything"), *restores]:
                 done = demo.coterie("backup", "restore", *words)
-                claim(done.code == 4 and "cluster version 12" in " ".join(done.err.split()), f"{words[1:]} is refused", done)
+                claim(done.code == 4 and f"cluster version {NEWEST_VERSION}" in " ".join(done.err.split()), f"{words[1:]} is refused", done)
             does(demo, "backup", "restore", earlier, "--keyspace", "shop")
             does(demo, "backup", "restore", earlier, "--users")
             finalize(demo)
