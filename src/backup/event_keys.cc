@@ -155,6 +155,13 @@ Status EraseFromBackup(OpenBackup& backup, const KeyNames& shredded) {
   }
   if (parts.empty()) return Ok();
   if (!backup.manifest.erasable_keys) {
+    bool found = false;
+    const auto look = [&](const BackupRecord& record, const BlockPlace&) -> Result<bool> {
+      found = WithoutKey(record, shredded).has_value();
+      return !found;
+    };
+    COT_TRY(VisitRecords(backup, parts, look));
+    if (!found) return Ok();
     return Fail(ErrorCode::kUnimplemented,
                 "It is from before cluster version 13, and other backups may refer to its keys.");
   }

@@ -62,8 +62,14 @@ Result<Json> SendUsers(const AccessRestore& restore, const std::vector<NodeView>
       .Set("replace", flag(restore.replace))
       .Set("same_cluster", flag(IsSourceCluster(restore.manifest, nodes)))
       .Set("keyspaces", restore.in_place ? keyspaces : "");
-  return AskCluster(restore.cluster, {.method = "POST", .path = "/users", .body = body.ToText()},
-                    kUsersRestoreTimeout);
+  Result<Json> done =
+      AskCluster(restore.cluster, {.method = "POST", .path = "/users", .body = body.ToText()},
+                 kUsersRestoreTimeout);
+  // A node of an earlier release lists the actions that it knows.
+  if (done || !done.error().message.starts_with("'do' is ")) return done;
+  return Fail(ErrorCode::kUnimplemented,
+              "A node is of an earlier release, which cannot restore users before their data. "
+              "Upgrade all nodes, or use that release's `coterie`.");
 }
 
 /// Catalogs and policies name roles by ID. A user who only has the name of the backup's would lose
