@@ -4,9 +4,11 @@
 import base64
 import hashlib
 import json
+import random
+import sys
 
-from demo_cluster import DemoCluster, claim, does, main
-from protocols.files.files_support import code_of, connect, keys_of, read, send
+from demo_cluster import DemoCluster, claim, does, main, run
+from protocols.files.files_support import MIB, PACKAGES, code_of, connect, keys_of, noise, read, send, url_of
 
 USERS = ("eve", "bob", "ada")  # ada owns the files, bob is in their group, and eve is neither
 DENIED = "AccessControlException"
@@ -70,7 +72,7 @@ S3_CASES = [
     ("list_objects_v2", {"Prefix": "{}/", "StartAfter": "{}/d/sub/a"}, {"d/sub": 711}, "ada"),
     ("list_object_versions", {"Prefix": "{}/"}, {"d/sub": 750}, "bob"),
 ]
-S3 = {}
+KEYS, S3 = {}, {}
 
 
 def login_of(user):
@@ -108,7 +110,8 @@ def users_are_created(demo):
     demo.environment.update(COTERIE_USER="root", COTERIE_PASSWORD="secret")
     succeeds(demo, "root", "/lake", "SETOWNER&owner=ada&group=staff")
     for user in ("root", *USERS):
-        S3[user] = connect(demo, key=tuple(json.loads(does(demo, "fs", "access-key", "--user", user, "--output", "json")).values()))
+        KEYS[user] = tuple(json.loads(does(demo, "fs", "access-key", "--user", user, "--output", "json")).values())
+        S3[user] = connect(demo, key=KEYS[user])
 
 
 def create_tree(demo, top, permissions):
@@ -170,6 +173,28 @@ def grants_alone_decide_where_nothing_is_restricted(demo):
     does(demo, "fs", "rm", "-r", "s3://plain/shared", "--user", "eve")
 
 
+def common_tools_share_a_groups_directory(demo):
+    def tool(user, *words):
+        # Without the caller's environment, no client looks for credentials or a proxy elsewhere.
+        key = (f"AWS_ACCESS_KEY_ID={KEYS[user][0]}", f"AWS_SECRET_ACCESS_KEY={KEYS[user][1]}", "AWS_EC2_METADATA_DISABLED=true")
+        return run("env", "-i", f"HOME={demo.path}", "PATH=/usr/bin", f"PYTHONPATH={PACKAGES}/python/lib", *key, *words, timeout=120)
+
+    aws = (sys.executable, "-m", "awscli", "--endpoint-url", url_of(demo), "--region", "us-east-1", "s3", "sync")
+    rclone = ("rclone", "--s3-provider=Other", f"--s3-endpoint={url_of(demo)}", "--s3-env-auth", "--s3-no-check-bucket", "--retries=1", "sync")
+    up, down = demo.path / "up", demo.path / "down"
+    (up / "d").mkdir(parents=True)
+    for name, data in {"d/large": noise(9 * MIB), "d/changed": b"old", "gone": b""}.items():
+        (up / name).write_bytes(data)
+    succeeds(demo, "ada", "/lake/team", "MKDIRS&permission=770")
+    claim((done := tool("ada", *aws, up, "s3://lake/team")).code == 0, "ada uploads with the AWS CLI", done)
+    (up / "d/changed").write_bytes(b"newer")
+    (up / "gone").unlink()
+    claim((done := tool("bob", *rclone, up, ":s3:lake/team")).code == 0, "bob updates her objects with rclone", done)
+    claim("AccessDenied" in (done := tool("eve", *rclone, ":s3:lake/team", down)).err, "eve is refused", done)
+    claim((done := tool("ada", *rclone, ":s3:lake/team", down)).code == 0, "ada downloads them", done)
+    claim(run("diff", "-r", up, down).code == 0, "and has the same files")
+
+
 def listings_reveal_nothing_private(demo):
     ada, eve, at = S3["ada"], S3["eve"], {"Bucket": "lake"}
     create_tree(demo, "/lake/seen", {"d": 700, "e": 1777, "g": 600})
@@ -188,6 +213,47 @@ def listings_reveal_nothing_private(demo):
         claim(codes == ["AccessDenied", None], f"only its owner adds a part to {key}", codes)
     errors = eve.delete_objects(**at, Delete={"Objects": [{"Key": "seen/d/f"}]})["Errors"]
     claim([one["Code"] for one in errors] == ["AccessDenied"], "a delete of several checks each", errors)
+
+
+def expected_listing(files, directories, prefix, delimiter):
+    """The keys and common prefixes that a user gets who is neither an owner nor in the group; None: it is refused."""
+
+    def rolled_up(key):
+        cut = key.find(delimiter, len(prefix)) if delimiter else -1
+        return key if cut < 0 else key[: cut + 1]
+
+    def is_closed(directory):
+        passed = prefix.startswith(directory) and "/" in prefix[len(directory) :]
+        return directories[directory] % 10 not in ((1, 5) if passed else (5,))
+
+    closed = [name for name in directories if (name.startswith(prefix) or prefix.startswith(name)) and is_closed(name)]
+    if any(not delimiter or delimiter not in name[len(prefix) :] for name in closed):
+        return None
+    return sorted({rolled_up(key) for key in (*files, *closed) if key.startswith(prefix)})
+
+
+def drawn_listings_match_a_model(demo):
+    draw, pages = random.Random(1), S3["eve"].get_paginator("list_objects_v2")
+    for top in (f"drawn{number}/" for number in range(6)):
+        files = {top + "".join(draw.choices(["a/", "b/", "a-b/"], k=draw.randrange(4))) + draw.choice(["f", "g-h"]) for _ in range(12)}
+        parents = sorted({key[: at + 1] for key in files for at, letter in enumerate(key) if letter == "/"})
+        directories = {name: draw.choice([755] * 6 + [700, 711, 744]) for name in parents}
+        for key in files:
+            S3["root"].put_object(Bucket="lake", Key=key)
+        for name, bits in directories.items():
+            succeeds(demo, "root", f"/lake/{name}", f"SETPERMISSION&permission={bits}")
+        for _ in range(30):
+            key = draw.choice(sorted(files))
+            prefix, delimiter = key[: draw.randint(len(top), len(key))], draw.choice(["", "/", "/", "-"])
+            found = []
+
+            def collect(prefix=prefix, delimiter=delimiter, found=found):
+                for page in pages.paginate(Bucket="lake", Prefix=prefix, Delimiter=delimiter, MaxKeys=draw.choice([1, 2, 100])):
+                    found += [one["Key"] for one in page.get("Contents", [])] + [one["Prefix"] for one in page.get("CommonPrefixes", [])]
+
+            listed = None if code_of(collect) == "AccessDenied" else sorted(found)
+            expected = expected_listing(files, directories, prefix, delimiter)
+            claim(listed == expected, f"{prefix} with the delimiter '{delimiter}' gives {expected}", listed, directories)
 
 
 def the_cli_and_the_console_check_them(demo):
@@ -218,7 +284,9 @@ if __name__ == "__main__":
         each_s3_operation_needs_its_permissions,
         s3_objects_get_the_permission_of_their_directory,
         grants_alone_decide_where_nothing_is_restricted,
+        common_tools_share_a_groups_directory,
         listings_reveal_nothing_private,
+        drawn_listings_match_a_model,
         the_cli_and_the_console_check_them,
         a_restore_keeps_them,
         cluster=DemoCluster(nodes=1, environment={"COTERIE_REACTORS": "1"}),

@@ -416,7 +416,7 @@ def a_recursive_delete_is_judged_by_the_policy_of_its_time(demo):
     root.put_bucket_policy(**at, Policy=denial("s3:ListBucket", "felled", {"AWS": "bob"}))
     time.sleep(11)  # an entry that is about as old as its bucket is also checked for another reason
     start = feed_page(demo, "root", "now")["next"]
-    root.put_object(**at, Key="a/b/c/secret")
+    root.put_object(**at, Key="a/b/secret")
     does(demo, "fs", "rm", "-r", "s3://felled/a")
     root.delete_bucket_policy(**at)
     root.put_object(**at, Key="open")
@@ -512,9 +512,9 @@ def a_principal_that_names_nobody_is_refused(demo):
     connection.autocommit = True
     connection.cursor().execute("CREATE ROLE guests; CREATE USER carol; CREATE ROLE unnamed")
     for effect, names, error in [
-        ("Deny", ["*", "public", "000000000000"], None),
+        ("Deny", ["*", "pg_public", "000000000000"], None),
         *((effect, ["carol", name], "MalformedPolicy") for effect in ("Deny", "Allow") for name in ("gusets", "123456789012")),
-        *(("Allow", [name], "MalformedPolicy") for name in ("guests", "public", "000000000000")),
+        *(("Allow", [name], "MalformedPolicy") for name in ("guests", "pg_public", "000000000000")),
         ("Deny", ["carol", "guests"], None),
     ]:
         found = code_of(root.put_bucket_policy, Bucket="named", Policy=denial("s3:GetObject", "named/*", {"AWS": names}, Effect=effect))
