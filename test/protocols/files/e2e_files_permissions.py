@@ -180,7 +180,7 @@ def common_tools_share_a_groups_directory(demo):
         return run("env", "-i", f"HOME={demo.path}", "PATH=/usr/bin", f"PYTHONPATH={PACKAGES}/python/lib", *key, *words, timeout=120)
 
     aws = (sys.executable, "-m", "awscli", "--endpoint-url", url_of(demo), "--region", "us-east-1", "s3", "sync")
-    rclone = ("rclone", "--s3-provider=Other", f"--s3-endpoint={url_of(demo)}", "--s3-env-auth", "--s3-no-check-bucket", "--retries=1", "sync")
+    rclone = ("rclone", "--s3-provider=Other", f"--s3-endpoint={url_of(demo)}", "--s3-env-auth", "--s3-no-check-bucket", "sync")
     up, down = demo.path / "up", demo.path / "down"
     (up / "d").mkdir(parents=True)
     for name, data in {"d/large": noise(9 * MIB), "d/changed": b"old", "gone": b""}.items():
