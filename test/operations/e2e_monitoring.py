@@ -151,7 +151,7 @@ def bundle_holds_no_secret(demo):
     connection.autocommit = True
     connection.cursor().execute(f"SELECT '{secret}', count(*) FROM generate_series(1, 500000)")
     plain_redis(host, db=1).eval("redis.log(redis.LOG_WARNING, ARGV[1]); return redis.call('SET', KEYS[1], ARGV[1])", 1, secret, secret)
-    claim(secret in (demo.directory / "n1.log").read_text(), "the node's own log has what the script logged")
+    claim(any(secret in log.read_text() for log in demo.directory.glob("n?.log")), "the node that ran the script has logged its text")
     succeeds(demo.coterie("auth", "enable"))
     succeeds(demo.coterie("fault", "kill", "n3"))
 

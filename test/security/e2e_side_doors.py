@@ -11,8 +11,9 @@ from pathlib import Path
 
 from demo_cluster import DemoCluster, claim, does, main, run, wait_for
 from golden import cql
+from security.e2e_grants import Session as KafkaSession
 
-PASSWORD = "open-sesame"
+PASSWORD = "secret"  # as KafkaSession has it
 LOGIN = {"COTERIE_USER": "root", "COTERIE_PASSWORD": PASSWORD}
 
 
@@ -155,6 +156,8 @@ def the_audit_log_names_each_change():
         claim(created.code == 0, "a long GRANT runs", created)
         for statement in (f"CREATE ROLE di WITH LOGIN = true AND PASSWORD = '{PASSWORD}'", "GRANT staff TO di", "REVOKE staff FROM di"):
             claim((answer := ask(demo, "root", "/keyspaces/system/cql", statement))[0] == 200, statement, answer)
+        topic_read = {"resource_type": 2, "resource_name": "orders", "host": "*", "operation": 3, "permission_type": 3}
+        KafkaSession(demo, "root").ask("CreateAcls", {"creations": [topic_read | {"principal": "User:di"}]})
         claim(ask(demo, "ann", "/users", json.dumps({"do": "grant_role", "name": "ann", "role": "root"}))[0] == 403, "ann is refused")
 
         def entries():
@@ -176,6 +179,7 @@ def the_audit_log_names_each_change():
             "postgres root: grant user cy: role staff",
             "cql root: set password user di",
             "cql root: revoke user di: role staff",
+            "kafka root: grant user di: read streams orders",
             "admin ann: POST /users do=grant_role name=ann role=root",
         ]
         claim([line for line in lines if line in expected] == expected, "each change has one entry", *lines)
