@@ -3,8 +3,8 @@
 #include <fmt/format.h>
 
 #include <array>
+#include <cstdint>
 #include <map>
-#include <set>
 #include <utility>
 
 #include "access/membership.h"
@@ -12,7 +12,8 @@
 namespace coterie::access {
 namespace {
 
-using Privileges = std::set<std::string>;
+/// The access to each range of keys. A membership or an attribute has the access 0.
+using Privileges = std::map<std::string, std::uint8_t>;
 
 /// One of the two states that are compared.
 class UsersSnapshot {
@@ -22,11 +23,10 @@ class UsersSnapshot {
       names_.emplace(principal.id(), principal.name);
   }
 
-  /// A grant gives one element for each access, so that widening it revokes nothing.
   Privileges PrivilegesOf(const Role& role) const { return Collect(role.grants, role.sql); }
   Privileges PrivilegesOf(const User& user) const {
     Privileges all = Collect(user.grants, user.sql);
-    for (const std::string& role : user.roles) all.insert("role " + role);
+    for (const std::string& role : user.roles) all.emplace("role " + role, 0);
     return all;
   }
 
@@ -46,17 +46,14 @@ class UsersSnapshot {
         {SqlRole::kBypassRowSecurity, "BYPASSRLS"},
     });
     Privileges all;
-    for (const Grant& grant : grants) {
-      for (const Access access : {kRead, kWrite, kAdmin}) {
-        if ((grant.access & access) == 0) continue;
-        all.insert(ToText(Grant{.keyspace = grant.keyspace, .keys = grant.keys, .access = access}));
-      }
-    }
+    for (const Grant& grant : grants)
+      all[fmt::format("{} {}", grant.keyspace, ToText(grant.keys))] |= grant.access;
     for (const auto& [attribute, name] : kAttributes) {
-      if (sql.Has(attribute)) all.insert(name);
+      if (sql.Has(attribute)) all.emplace(name, 0);
     }
-    for (const RoleId role : sql.member_of) all.insert("role " + NameOfRole(role));
-    for (const RoleId role : sql.admin_of) all.insert("admin option for role " + NameOfRole(role));
+    for (const RoleId role : sql.member_of) all.emplace("role " + NameOfRole(role), 0);
+    for (const RoleId role : sql.admin_of)
+      all.emplace("admin option for role " + NameOfRole(role), 0);
     return all;
   }
 
@@ -96,8 +93,15 @@ class UsersComparison {
  private:
   void AddMissing(std::string_view action, std::string_view subject, const Privileges& all,
                   const Privileges& other) {
-    for (const std::string& privilege : all) {
-      if (!other.contains(privilege)) Add(action, fmt::format("{}: {}", subject, privilege));
+    for (const auto& [object, access] : all) {
+      const auto found = other.find(object);
+      const auto missing =
+          static_cast<std::uint8_t>(found == other.end() ? access : access & ~found->second);
+      if (missing != 0) {
+        Add(action, fmt::format("{}: {} {}", subject, AccessText(missing), object));
+      } else if (found == other.end()) {
+        Add(action, fmt::format("{}: {}", subject, object));
+      }
     }
   }
 

@@ -179,7 +179,7 @@ def the_audit_log_names_each_change():
             "postgres root: grant user cy: role staff",
             "cql root: set password user di",
             "cql root: revoke user di: role staff",
-            "kafka root: grant user di: read streams orders",
+            "kafka root: grant user di: read,write,admin kafka:topic:read orders",
             "admin ann: POST /users do=grant_role name=ann role=root",
         ]
         claim([line for line in lines if line in expected] == expected, "each change has one entry", *lines)
