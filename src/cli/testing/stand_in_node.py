@@ -2,7 +2,7 @@
 """Stands in for a node in the tests of the command: `stand_in_node.py start --config FILE`.
 
 It reads the same configuration file, listens on the admin, etcd, redis and peer addresses, and
-answers the admin door's GET /status and POST /fault as a node does, with n1 leading; one that joins
+answers the admin door's GET /status, GET /session and POST /fault as a node does, with n1 leading; one that joins
 takes its id from its name. It replicates nothing.
 """
 
@@ -78,7 +78,10 @@ def handler(config, faults):
             self.wfile.write(body)
 
         def do_GET(self):
-            self.answer(200, status(config, faults))
+            if self.path.startswith("/session"):
+                self.answer(200, {"user": None, "admin": True})
+            else:
+                self.answer(200, status(config, faults))
 
         def do_POST(self):
             query = urllib.parse.parse_qs(urllib.parse.urlparse(self.path).query)
