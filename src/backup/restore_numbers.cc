@@ -9,6 +9,7 @@
 #include "backup/restore_target.h"
 #include "client/keyspace_view.h"
 #include "keyspace/data_model.h"
+#include "keyspace/events.h"
 #include "keyspace/redis_database.h"
 
 namespace coterie::cli {
@@ -54,8 +55,14 @@ Result<std::uint32_t> FreeRedisNumber(const ClusterChoice& cluster, const Backup
 Result<RedisNumber> ChooseRedisNumber(const RestoreSpec& spec, const BackupCopy& reading,
                                       const BackupManifest& manifest, const BackedUpKeyspace& from,
                                       const std::string& name, const Json* there) {
-  if (name != from.name) return RedisNumber();
   const std::uint32_t had = RedisDatabaseOf(from.declared);
+  if (name != from.name) {
+    // With a number, a copy would be open to Redis's key patterns even if its source was not.
+    const bool was_closed = had == keyspace::kNoRedisDatabase || from.name == "main" ||
+                            from.name == keyspace::kEventKeys;
+    return was_closed && there == nullptr ? RedisNumber{.number = keyspace::kNoRedisDatabase}
+                                          : RedisNumber();
+  }
   if (there != nullptr) {
     const std::uint32_t has = RedisDatabaseOf(*there);
     const bool needed = std::ranges::any_of(manifest.keyspaces, [has](const auto& other) {

@@ -136,6 +136,37 @@ def access_survives_a_restore():
         users_who_were_created_first_become_those_of_the_backup(home)
 
 
+def may_connect(cluster, user, database):
+    try:
+        return query(cluster, user, "SELECT 1", database) == [(1,)]
+    except psycopg2.OperationalError as error:
+        claim("permission denied for database" in str(error), "only CONNECT is missing", error)
+        return False
+
+
+def a_restore_into_the_same_cluster_opens_nothing():
+    with tempfile.TemporaryDirectory() as directory, Cluster(1) as cluster:
+        backup = Path(directory, "backup")
+        add_users(cluster, "root", "plain")
+        claim(may_connect(cluster, "plain", "postgres"), "without authentication, every user has PUBLIC's CONNECT")
+        enable_authentication(cluster)
+        claim(not may_connect(cluster, "plain", "postgres"), "with it, only SQL's roles do")
+        for text in ("CREATE USER app PASSWORD 'secret'", "CREATE USER other PASSWORD 'secret'", "CREATE DATABASE app OWNER app",
+                     "REVOKE CONNECT ON DATABASE app FROM PUBLIC"):
+            claim(query(cluster, "root", text) is None, text)
+        does(cluster, "kv", "put", "main", "key", "private")
+        does(cluster, "backup", "create", backup)
+        for statements, options in ((["DROP DATABASE app"], []), (["DROP DATABASE app", "CREATE DATABASE app"], ["--replace"])):
+            for text in statements:
+                claim(query(cluster, "root", text) is None, text)
+            does(cluster, "backup", "restore", backup, "--keyspace", "app", "--users", *options)
+            admitted = [user for user in ("app", "other") if may_connect(cluster, user, "app")]
+            claim(admitted == ["app"], f"after {statements}, only the owner connects to the restored database", admitted)
+        does(cluster, "backup", "restore", backup, "--keyspace", "main", "--as", "copy")
+        number = cluster.keyspaces()["copy"]["promise"]["redis_database"]
+        claim(number is None, "a copy of etcd's keys is no Redis database, which key patterns would cover", number)
+
+
 def check_events(cluster, readable):
     found = re.findall(r"address-(\w+)", does(cluster, "events", "read", "people"))
     claim(found == readable, "only the streams that were not shredded are readable", found)
@@ -185,4 +216,4 @@ def shredded_events_stay_shredded():
 
 
 if __name__ == "__main__":
-    main(access_survives_a_restore, shredded_events_stay_shredded)
+    main(access_survives_a_restore, a_restore_into_the_same_cluster_opens_nothing, shredded_events_stay_shredded)

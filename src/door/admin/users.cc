@@ -22,6 +22,7 @@
 #include "node/node.h"
 #include "security/base64.h"
 #include "sql/catalog/privileges.h"
+#include "sql/state/key_grants.h"
 
 namespace coterie::door::admin {
 namespace {
@@ -245,6 +246,25 @@ access::RestoreOptions RestoreOptionsOf(const Call& call, const Texts& texts) {
   return options;
 }
 
+/// CONNECT is also a grant of its holder, which must match the record of a restored database.
+void RestoreConnectGrants(const Users& from, const std::string& database, Users& users) {
+  const auto restore = [&](const access::Principal& one, std::vector<access::Grant>& grants) {
+    const std::optional<access::Principal> saved = FindPrincipal(from, one.id());
+    for (const access::Grant& grant : {sql::ConnectGrant(database), sql::GuestGrant(database)}) {
+      if (!saved || !std::ranges::contains(saved->grants(), grant)) {
+        std::erase(grants, grant);
+      } else if (!std::ranges::contains(grants, grant)) {
+        grants.push_back(grant);
+      }
+    }
+    std::ranges::stable_sort(grants, {}, [](const access::Grant& grant) {
+      return std::tie(grant.keyspace, grant.keys);
+    });
+  };
+  for (auto& [name, user] : users.users) restore({.name = name, .user = &user}, user.grants);
+  for (auto& [name, role] : users.roles) restore({.name = name, .role = &role}, role.grants);
+}
+
 json::Object RestoredJson(const access::Restored& done) {
   return {{"users", json::ArrayOf(done.users)},
           {"roles", json::ArrayOf(done.roles)},
@@ -285,7 +305,11 @@ AsyncResponse RestoreUsers(Call* call, Texts texts, bool check) {
   const auto restore = [&](Users& users) -> Status {
     // A restored database may be marked already, which must not keep out its owner and privileges.
     const std::vector<std::string> marked = node::TakeRowSecurityMarks(users);
+    std::set<std::string> databases = options.keyspaces;
+    if (!options.replace)
+      std::erase_if(databases, [&](const auto& name) { return users.databases.contains(name); });
     COT_ASSIGN(done, access::Restore(users, from, secret, options));
+    for (const std::string& database : databases) RestoreConnectGrants(from, database, users);
     for (const std::string& keyspace : marked) node::SetRowSecurityMark(users, keyspace);
     if (keeps_keys) with_keys = node::ImportAccessKeys(from, done.with_saved_keys, users);
     return Ok();

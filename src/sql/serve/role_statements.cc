@@ -24,6 +24,11 @@ using access::SqlRole;
 
 namespace {
 
+/// Not before version 13: older nodes ignore the mark, and a rollback would lock the role out.
+bool MarksSqlLogins(const SessionState& session) {
+  return session.database.host.has_feature(Feature::kWidenedRights);
+}
+
 struct RoleOptions {
   std::optional<access::Password> password{};
   std::optional<bool> login{};
@@ -256,7 +261,7 @@ SqlStatus CreateRole(SessionState& session, const PgQuery__CreateRoleStmt& s) {
   COT_TRY(CheckNewRoleName(session, name));
   if (!options.login) options.login = s.stmt_type == PG_QUERY__ROLE_STMT_TYPE__ROLESTMT_USER;
   if (name == access::kRoot && *options.login) options.superuser = true;
-  if (HasOwnership(session)) options.set |= SqlRole::kSqlLogin;
+  if (MarksSqlLogins(session)) options.set |= SqlRole::kSqlLogin;
   // The transaction may store the id in the catalog, so it cannot be drawn at the commit.
   runtime::World& world = session.database.world();
   const RoleId id = HasOwnership(session)
@@ -286,7 +291,7 @@ SqlStatus AlterRole(SessionState& session, const PgQuery__AlterRoleStmt& s) {
   }
   COT_ASSIGN(const RoleId id, FindManagedRole(session, name));
   COT_TRY(CheckMaySetOptions(session, options));
-  if (options.login.value_or(false) && HasOwnership(session)) options.set |= SqlRole::kSqlLogin;
+  if (options.login.value_or(false) && MarksSqlLogins(session)) options.set |= SqlRole::kSqlLogin;
   const ActorPtr target = ActorOf(session, id);
   if (target->administers && !target->superuser &&
       (options.cleared & (SqlRole::kCreateDatabase | SqlRole::kCreateRole)) != 0) {
