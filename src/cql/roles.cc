@@ -267,8 +267,8 @@ Task<CqlResult<Response>> RunAccess(const Call* call, const Access* statement) {
     // The table or keyspace may have been dropped meanwhile, and its name could be used again.
     if (statement->action == Action::kGrant) authorized = CheckResource(*call, *statement);
     if (!authorized) return Refusal::kBadGrant;
-    bool beyond_cql = statement->resource && call->engine.catalog()->Find(call->KeyspaceOf(
-                                                 *statement->resource)) == nullptr;
+    bool beyond_cql = statement->resource && call->engine.catalog()->Find(
+                                                 call->KeyspaceOf(*statement->resource)) == nullptr;
     const Refusal refusal = EditUsers(users, *statement, password, grant, &beyond_cql);
     if (beyond_cql) authorized = call->Authorize(access::kAdmin, access::kEveryKeyspace, "");
     return authorized ? refusal : Refusal::kBadGrant;  // any refusal discards the edit

@@ -2,6 +2,7 @@
 """A restore changes nobody's access: data keeps its authentication, users keep their IDs, and shredded events stay unreadable."""
 
 import contextlib
+import json
 import os
 import re
 import subprocess
@@ -163,7 +164,7 @@ def a_restore_into_the_same_cluster_opens_nothing():
             admitted = [user for user in ("app", "other") if may_connect(cluster, user, "app")]
             claim(admitted == ["app"], f"after {statements}, only the owner connects to the restored database", admitted)
         does(cluster, "backup", "restore", backup, "--keyspace", "main", "--as", "copy")
-        number = cluster.keyspaces()["copy"]["promise"]["redis_database"]
+        number = json.loads(cluster.admin_request("n1", "/keyspaces/copy"))["redis_database"]
         claim(number is None, "a copy of etcd's keys is no Redis database, which key patterns would cover", number)
 
 

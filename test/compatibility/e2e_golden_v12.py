@@ -33,7 +33,7 @@ def key_file(home, purpose):
 class Nodes:
     node_count: int = 3
     is_encrypted: bool = False
-    demo_options = ("--production-defaults",)
+    demo_options: tuple = ()
 
     def environment(self, home):
         key = [f"COTERIE_ENCRYPTION_KEY_FILE={key_file(home, 'master')}"] if self.is_encrypted else []
@@ -54,7 +54,8 @@ def opened(name, nodes, has_users=True):
 
 @contextlib.contextmanager
 def restored(name, backup, has_users=True, at_moment=False):
-    with unpacked(HERE / f"golden/{name}.tar.xz", "--exclude=demo") as home, e2e_golden.demo(home / "restored", Nodes(), user=""):
+    nodes = Nodes(demo_options=("--production-defaults",))
+    with unpacked(HERE / f"golden/{name}.tar.xz", "--exclude=demo") as home, e2e_golden.demo(home / "restored", nodes, user=""):
         moment = ("--at", facts(home)["moment"]) if at_moment else ()
         must(checks.coterie("backup", "restore", str(home / "backups" / backup), "--everything", "--scratch", str(home),
                             "--key-file", key_file(home, "backup"), *moment, user="root" if has_users else ""))

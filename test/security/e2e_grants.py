@@ -113,7 +113,8 @@ def each_webhdfs_operation_needs_its_grant(demo):
         ("GET", "/?op=gethomedirectory", ALL),
         ("PUT", "/tree/d/f?op=create&overwrite=true", WRITE),
         ("POST", "/tree/d/f?op=append", WRITE),
-        *(("PUT", f"/tree/d/f?op={edit}", WRITE) for edit in ("setpermission&permission=600", "setowner&owner={}", "settimes&accesstime=1")),
+        *(("PUT", f"/tree/d/f?op={edit}", WRITE)
+          for edit in ("setpermission&permission=600", "setowner&owner={}", "settimes&accesstime=1")),
         ("POST", "/tree/d/f?op=truncate&newlength=0", WRITE),
         ("PUT", "/tree/other?op=mkdirs", WRITE),
         ("PUT", "/bucket?op=mkdirs", ADMIN),

@@ -112,10 +112,10 @@ AccessFinding SqlKeyspaceFinding(const ListedGrant& one) {
 }
 
 const Json& ItemWith(const Json& list, std::string_view member, std::string_view text) {
-  static const Json kMissing;
+  static const Json missing;
   const auto found = std::ranges::find_if(
       list.items(), [&](const Json& item) { return item[member].Text() == text; });
-  return found == list.items().end() ? kMissing : *found;
+  return found == list.items().end() ? missing : *found;
 }
 
 /// Buckets, sagas and views are partitioned by range too, but have no SQL privileges to use

@@ -186,7 +186,8 @@ def a_login_has_the_rights_of_its_name(demo):
         expect(admin, "REVOKE CONNECT ON DATABASE hall FROM PUBLIC")
         claim("permission denied" in refusal(demo, user="clerk", dbname="hall"), "until it is revoked")
         with session(demo, user="clerk") as clerk, session(demo, user="anybody") as anybody:
-            denied = [(text, "42501") for text in ("TABLE ledger", "CREATE ROLE more", "SET ROLE postgres", "SET SESSION AUTHORIZATION team")]
+            denied = [(text, "42501")
+                      for text in ("TABLE ledger", "CREATE ROLE more", "SET ROLE postgres", "SET SESSION AUTHORIZATION team")]
             expect(clerk, *denied)
             reported = [one.get_parameter_status("is_superuser") for one in (clerk, anybody)]
             claim(reported == ["off", "on"], "clients are told who is a superuser", reported)

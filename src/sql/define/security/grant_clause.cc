@@ -151,18 +151,17 @@ std::unexpected<SqlError> RefuseOverriddenRevoke(const SessionState& session, Ro
     for (const access::Grant& grant : *grants) {
       if ((grant.keyspace == keyspace || grant.keyspace == access::kEveryKeyspace) &&
           !IsSqlOnlyGrant(grant)) {
-        named.push_back(fmt::format("{} on keyspace \"{}\"", access::AccessText(grant.access),
-                                    grant.keyspace));
+        named.push_back(
+            fmt::format("{} on keyspace \"{}\"", access::AccessText(grant.access), grant.keyspace));
       }
     }
   }
   SqlError error{.state = "2BP01"};
-  error.message =
-      fmt::format("{} would keep privileges on \"{}\" through a grant on the keyspace",
-                  grantee == kPublicRoleId
-                      ? "PUBLIC"
-                      : fmt::format("role \"{}\"", RoleNameOf(session, grantee)),
-                  object);
+  error.message = fmt::format("{} would keep privileges on \"{}\" through a grant on the keyspace",
+                              grantee == kPublicRoleId
+                                  ? "PUBLIC"
+                                  : fmt::format("role \"{}\"", RoleNameOf(session, grantee)),
+                              object);
   if (!named.empty()) error.detail = fmt::format("It has {}.", fmt::join(named, ", and "));
   error.hint =
       "Remove that grant with coterie user revoke, and grant the privileges that the role needs.";
