@@ -152,6 +152,7 @@ def a_restore_into_the_same_cluster_opens_nothing():
         claim(may_connect(cluster, "plain", "postgres"), "without authentication, every user has PUBLIC's CONNECT")
         enable_authentication(cluster)
         claim(not may_connect(cluster, "plain", "postgres"), "with it, only SQL's roles do")
+        claim(query(cluster, "root", "ALTER USER plain LOGIN") is None and may_connect(cluster, "plain", "postgres"), "LOGIN makes it one")
         for text in ("CREATE USER app PASSWORD 'secret'", "CREATE USER other PASSWORD 'secret'", "CREATE DATABASE app OWNER app",
                      "REVOKE CONNECT ON DATABASE app FROM PUBLIC"):
             claim(query(cluster, "root", text) is None, text)

@@ -49,13 +49,10 @@ SqlStatus AdmitLogin(SessionState& session) {
   if (!login->superuser) session.settings.SetFixed("is_superuser", "off");
   const HeldPrivileges held = HeldOnDatabase(session, *login, database);
   if ((held.privileges & privilege::kConnect) != 0) return {};
-  // Without authentication, the limits on PUBLIC's default protect nothing: any client could log in
-  // as `postgres`.
+  // Without authentication, keeping other protocols' users out protects nothing: any client could
+  // log in as `postgres`. Roles from before format version 13 cannot be told from those users.
   const access::Users& users = VisibleUsers(session);
-  const HeldPrivileges listed =
-      HeldBy(LoginActor(session)->roles, DatabaseSecurityIn(users, database).security(),
-             AclKind::kDatabase);
-  if (!users.enabled && (listed.privileges & privilege::kConnect) != 0) return {};
+  if (!users.enabled && AdmitsSqlLogins(users, database)) return {};
   SqlError error{.state = "42501",
                  .message = fmt::format("permission denied for database \"{}\"", database)};
   error.detail = "User does not have CONNECT privilege.";

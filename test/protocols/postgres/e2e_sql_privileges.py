@@ -178,11 +178,10 @@ def a_login_has_the_rights_of_its_name(demo):
         does(demo, "user", "add", "outsider", "--no-password")
         does(demo, "keyspace", "create", "raw", "--replication", "raft", "--partition", "range")
         for user, database, words in (("locked", "postgres", "not permitted to log in"), ("team", "postgres", "not permitted to log in"),
-                                      ("outsider", "hall", "permission denied"), ("clerk", "raw", "permission denied"),
+                                      ("outsider", "raw", "permission denied"), ("clerk", "raw", "permission denied"),
                                       ("clerk", "missing", "does not exist")):
             claim(words in refusal(demo, user=user, dbname=database), f"{user} in {database}: {words}")
-        expect(admin, "ALTER USER outsider LOGIN")
-        claim(not any(refusal(demo, user=user, dbname="hall") for user in ("clerk", "outsider")), "the logins of SQL have PUBLIC's CONNECT")
+        claim(not any(refusal(demo, user=user, dbname="hall") for user in ("clerk", "outsider")), "every login has PUBLIC's CONNECT")
         expect(admin, "REVOKE CONNECT ON DATABASE hall FROM PUBLIC")
         claim("permission denied" in refusal(demo, user="clerk", dbname="hall"), "until it is revoked")
         with session(demo, user="clerk") as clerk, session(demo, user="anybody") as anybody:
