@@ -64,6 +64,12 @@ def databases(demo):
     return {each["name"]: each["redis_database"] for each in demo.coterie("keyspace", "list", "--dir", demo.directory, "--output", "json").json()}
 
 
+def with_database(demo, name, number):
+    """A copy of `main` has no Redis database until it is given one."""
+    said(demo, "keyspace", "alter", name, "--redis-database", number)
+    return number
+
+
 def fill(demo):
     """Something in each of the demo's keyspaces, and a counter that goes on."""
     main = databases(demo)["main"]
@@ -146,7 +152,7 @@ def backup_and_restore():
 
         restored = demo.coterie("backup", "restore", directory, "--keyspace", "main", "--as", "then")
         claim(restored.code == 0 and "equal to the backup" in restored.out, "it comes back under another name", restored)
-        database = databases(demo)["then"]
+        database = with_database(demo, "then", 40)
         number = int(redis(demo, "GET", "number", database=database))
         claim(before <= number <= after + 1, "as it was meanwhile", before, number, after)
         claim(redis(demo, "GET", "key:777", database=database) == "value777", "with its keys")
@@ -196,7 +202,7 @@ def only_what_changed(demo, home):
         claim(refused.code == 3 and "is encrypted with key" in refused.err, "nobody reads them with another key", refused)
     restored = demo.coterie("backup", "restore", home / "tuesday", "--keyspace", "main", "--as", "tuesday", *key)
     claim(restored.code == 0 and "equal to the backup" in restored.out, "the second comes back as a whole", restored)
-    claim(redis(demo, "GET", "key:5", database=databases(demo)["tuesday"]) == "changed since", "with what changed")
+    claim(redis(demo, "GET", "key:5", database=with_database(demo, "tuesday", 41)) == "changed since", "with what changed")
     (home / "monday").rename(home / "away")
     (home / "elsewhere").mkdir()
     (home / "away").rename(home / "elsewhere" / "monday")

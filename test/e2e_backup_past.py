@@ -127,6 +127,9 @@ def comes_back(demo, directory, ledgers, name, moment, target):
     of = datetime.strptime(said, "%Y-%m-%d %H:%M:%S.%f").replace(tzinfo=timezone.utc).timestamp()
     claim(of <= moment, "not later than was asked for", said, text)
     claim(of > moment - (0.002 if name == "bank" else 12), "nor much earlier", said, text)
+    if name == "main":  # its copy has no Redis database
+        numbered = demo.coterie("keyspace", "alter", target, "--redis-database", 1 + max(filter(None, databases(demo).values())))
+        claim(numbered.code == 0, "the copy gets a number", numbered)
     back = client(demo, target)
     state = {key: back.get(key) for key in ["before", *(f"key{number}" for number in range(KEYS))]}
     state = {key: value for key, value in state.items() if value is not None}
