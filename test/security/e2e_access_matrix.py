@@ -9,11 +9,11 @@ import random
 import tempfile
 from pathlib import Path
 
-from demo_cluster import BINARY, DemoCluster, claim, main, wait_for
+from demo_cluster import BINARY, DemoCluster, claim, main, run, wait_for
 from golden.loopback import isolate
 from golden.v12.clients import ENVIRONMENT, HOST, Cluster, coterie
 from security.access_matrix.grants import GRANTS
-from security.access_matrix.places import PLACES, attempt, connect, contains, create_places, marker, plant_markers
+from security.access_matrix.places import PLACES, SERVICE_ADDRESS, attempt, connect, contains, create_places, marker, plant_markers
 from security.access_matrix.probes import Effect, protocol_probes
 from security.access_matrix.routes import CLUSTER, documented_routes, is_admitted, listed, route_probes, routes_with_entries
 
@@ -77,12 +77,27 @@ def faults_of(user, rights):
           *(f"{key}: {outputs[key]:.150}" for probe in destructive if probe.places & lost for key in [(probe.name, probe.target)]))
 
 
+def dns_has_the_rights_of_its_user():
+    """DNS has no login, so every client counts as the user `dns`."""
+    def addresses():
+        return run("dig", "+short", "+time=60", f"@{HOST}", "-p", 8600, "web.service.consul").out.split()
+
+    claim(not addresses(), "without that user, DNS shows no instance")
+    add_user("dns")
+    coterie("user", "grant", "dns", "read", "coterie-mesh", "--prefix", "kv/")
+    claim(not addresses(), "nor with a grant on other keys")
+    coterie("user", "grant", "dns", "read", "coterie-mesh", "--key", "service/web")
+    wait_for("it does with a grant on the service", lambda: SERVICE_ADDRESS in addresses())
+    coterie("user", "remove", "dns")
+
+
 def check(users, when):
     with contextlib.closing(connect("root")) as session:
         session.cursor().execute(f"BEGIN; SELECT '{marker('sql hidden')}'")  # others can list this session
         probes_are_well_formed()
         faults = [f"{user}, with {rights.grant}, {fault}" for user, rights in users.items() for fault in faults_of(user, rights)]
     claim(not faults, f"every user has its rights and no others {when}", *faults)
+    dns_has_the_rights_of_its_user()
 
 
 @contextlib.contextmanager

@@ -98,7 +98,8 @@ def kafka_grant(user, draw):
     (result,) = broker("root").ask("CreateAcls", creations=[acl])["results"]
     claim(result["error_code"] == "NONE", "the ACL is created", result)
     rights = rights_on(f"Kafka {operation} {topic}", places_in("streams", topic.strip("*")), operation != "write", operation != "read")
-    rights.optional_writes, rights.writes = rights.writes & {"queue"}, rights.writes - {"queue"}  # its client is not Kafka's
+    others = {"queue", "sns"}  # they are topics too, but their clients are not Kafka's
+    rights.optional_writes, rights.writes = rights.writes & others, rights.writes - others
     return rights
 
 

@@ -5,6 +5,7 @@ import contextlib
 import json
 import re
 import time
+import urllib.parse
 from collections.abc import Callable
 from dataclasses import dataclass
 from functools import partial
@@ -15,7 +16,7 @@ import psycopg2
 from claims import wait_for
 from golden import cql as cql_wire
 from golden.checks import field
-from golden.v12.clients import HOST, coterie, redis, request, s3, sqs, web
+from golden.v12.clients import HOST, coterie, redis, request, s3, signed, sqs, web
 from protocols.kafka.kafka_wire import Broker, batch
 
 PAIR = ("one", "two")
@@ -23,6 +24,8 @@ REDIS_DATABASES = {"redis": 0, "cart": 9}
 KEYSPACES = ("main", "redis", "cart", "ranges", "shop", "wide", "streams", "eventstore", "coterie-files", "coterie-mesh", "sagas", "source",
              "copy")
 QUEUE_PARTITIONS = 4
+SERVICE_ADDRESS = "127.0.0.77"
+ARN = "arn:aws:{}:us-east-1:000000000000:{}"
 SAGA = {"saga": "order", "steps": [{"id": "pay", "signal": "paid"}]}
 
 
@@ -105,6 +108,16 @@ def append_event(stream, user, value):
     return web(7070, "POST", "/events/eventstore/append", {"writes": [write]}, user)
 
 
+def sns(user, action, **fields):
+    body = urllib.parse.urlencode({"Action": action, "Version": "2010-03-31", **fields}).encode()
+    return signed("sns", "POST", "/", body, {"content-type": "application/x-www-form-urlencoded"}, user)
+
+
+def register(user, instance):
+    service = {"ID": instance, "Name": "web", "Address": SERVICE_ADDRESS, "Port": 8080}
+    return web(8500, "PUT", "/v1/agent/service/register", service, user)
+
+
 def transaction(keyspace, user, **operation):
     return web(7070, "POST", f"/keyspaces/{keyspace}/txn", {"operations": [operation]}, user)
 
@@ -157,6 +170,9 @@ PLACES = {place.name: place for place in [
           lambda user, text: sql(user, f"INSERT INTO one VALUES ('{text}', true)")),
     Place("queue", "streams", "jobs", partial(fetch, "jobs", partitions=QUEUE_PARTITIONS),
           lambda user, text: web(7072, "POST", "/v1/queues/jobs/messages", text.encode(), user)),
+    Place("sns", "streams", "news", partial(fetch, "news-inbox", partitions=QUEUE_PARTITIONS),
+          lambda user, text: sns(user, "Publish", TopicArn=ARN.format("sns", "news"), Message=text)),
+    Place("service", "coterie-mesh", "service/web", lambda user: web(8500, "GET", "/v1/catalog/service/web", user=user), register),
     Place("tree", "coterie-files", "tree/", lambda user: web(9870, "GET", "/webhdfs/v1/tree?op=LISTSTATUS", user=user),
           lambda user, text: web(9870, "PUT", f"/webhdfs/v1/tree/{text}?op=CREATE", text.encode(), user)),
     Place("saga", "sagas", "", lambda user: web(7070, "GET", "/keyspaces/sagas/sagas", user=user),
@@ -186,7 +202,10 @@ def create_places():
         coterie("stream", "create", name, "--partitions", "1")
         s3("PUT", name)
     sql("root", "ALTER TABLE one ENABLE ROW LEVEL SECURITY", "CREATE POLICY shown ON one USING (NOT is_hidden)")
-    sqs("CreateQueue", QueueName="jobs")
+    for queue in ("jobs", "news-inbox"):
+        sqs("CreateQueue", QueueName=queue)
+    sns("root", "CreateTopic", Name="news")
+    sns("root", "Subscribe", TopicArn=ARN.format("sns", "news"), Protocol="sqs", Endpoint=ARN.format("sqs", "news-inbox"))
     coterie("fs", "mb", "s3://tree", "--tree")
     coterie("saga", "apply", "-", stdin=json.dumps(SAGA))
     coterie("view", "create", VIEW, "--from", "source", "--as", "SELECT key, value FROM source")

@@ -1,17 +1,23 @@
 """The requests of the client protocols that could show or change a marker, beside the places' own."""
 
 import json
+import queue
 from collections.abc import Callable
 from dataclasses import dataclass
 from enum import Enum, auto
 from functools import partial
 
-from golden.v12.clients import redis, s3, signed, web
+import grpc
+
+from golden.checks import authorization, field
+from golden.v12.clients import HOST, redis, s3, signed, web
 from security.access_matrix.places import (
+    ARN,
     KEYSPACES,
     PAIR,
     PLACES,
     REDIS_DATABASES,
+    SERVICE_ADDRESS,
     broker,
     cql,
     encoded,
@@ -20,6 +26,7 @@ from security.access_matrix.places import (
     marker,
     places_in,
     read_events,
+    sns,
     sql,
 )
 
@@ -128,6 +135,8 @@ def stream_probes():
     for keyspace in KEYSPACES:
         yield Probe("Kafka feed", Effect.READS, keyspace, lambda user, _, keyspace=keyspace: fetch(f"__cdc.{keyspace}", user))
     yield Probe("KurrentDB $all", Effect.READS, "", lambda user, _: read_events("", user))
+    yield Probe("SNS delete", Effect.DESTROYS, "news", lambda user, _: sns(user, "DeleteTopic", TopicArn=ARN.format("sns", "news")),
+                frozenset(["sns"]))
     for topic, place in (("one", "topic one"), ("two", "topic two"), ("jobs", "queue")):
         url = f'"QueueUrl": "http://localhost/000000000000/{topic}"'
         receive = sqs("ReceiveMessage", f'{{{url}, "VisibilityTimeout": 0, "MaxNumberOfMessages": 10, "WaitTimeSeconds": 5}}')
@@ -174,6 +183,28 @@ def consul_probes():
                       places_in("coterie-mesh"))
 
 
+def discover_endpoints(user, _stamp):
+    """xDS shows an instance by its address, which counts as its marker."""
+    requests = queue.Queue()
+    requests.put(field(2, field(1, b"proxy") + field(2, b"web")) + field(3, b"web")
+                 + field(4, b"type.googleapis.com/envoy.config.endpoint.v3.ClusterLoadAssignment"))
+    with grpc.insecure_channel(f"{HOST}:8502", [("grpc.enable_http_proxy", 0)]) as channel:
+        discover = channel.stream_stream("/envoy.service.discovery.v3.AggregatedDiscoveryService/StreamAggregatedResources")
+        try:
+            endpoints = next(discover(iter(requests.get, None), timeout=120, metadata=list(authorization(user).items())))
+        finally:
+            requests.put(None)
+    return marker("service") if SERVICE_ADDRESS.encode() in endpoints else endpoints
+
+
+def service_probes():
+    yield from probes(Effect.READS, "web", {
+        "Consul health": lambda user, _: web(8500, "GET", "/v1/health/service/web", user=user),
+        "Consul agent": lambda user, _: web(8500, "GET", "/v1/agent/services", user=user),
+        "xDS endpoints": discover_endpoints})
+
+
 def protocol_probes():
-    for generate in (own_probes, etcd_probes, redis_probes, sql_probes, cql_probes, stream_probes, file_probes, consul_probes):
+    for generate in (own_probes, etcd_probes, redis_probes, sql_probes, cql_probes, stream_probes, file_probes, consul_probes,
+                     service_probes):
         yield from generate()

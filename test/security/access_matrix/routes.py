@@ -41,6 +41,8 @@ DATA = {
     "GET /buckets/NAME": (READS, IN_BUCKET),
     "GET /buckets/NAME/object": (READS, IN_BUCKET, "/buckets/NAME/object?key=MARKER"),
     "POST /buckets/NAME/object": (WRITES, IN_BUCKET, "/buckets/NAME/object?key=STAMP", "x"),
+    "GET /mesh/services/NAME": (READS, {"web": {"service"}}),
+    "DELETE /mesh/services/NAME/ID": (DESTROYS, {"web": {"service"}}, "/mesh/services/NAME/MARKER"),
     "GET /mesh/keys": (READS, IN_CONSUL, "/mesh/keys?prefix=NAME/"),
     "GET /mesh/keys/KEY": (READS, IN_CONSUL, "/mesh/keys/NAME%2FMARKER"),
     "POST /mesh/keys/KEY": (WRITES, IN_CONSUL, "/mesh/keys/NAME%2FSTAMP?cas=0", "STAMP"),
@@ -68,10 +70,10 @@ OPAQUE = {
 OTHERS = [
     (ONCE, """GET / /console/FILE /session /cluster?detail=1 /sizes /status?detail=1 /healthz /metrics /history /statements /statements/top
         /nodes /encryption /upgrade /settings /login/oidc /access-keys /buckets /cql /streams /groups /mesh/services /mesh/proxies
-        /mesh/traffic /mesh/settings /mesh/services/NAME /mesh/policies/NAME /groups/NAME
+        /mesh/traffic /mesh/settings /mesh/policies/NAME /groups/NAME
         POST /statements/PROCESS/cancel /statements/PROCESS/terminate /login /login/oidc /logout /token /access-key /access-keys /streams
         /mesh/services /mesh/services/NAME/ID/drain /mesh/policies /mesh/policies/NAME/rollback /mesh/identities/NAME
-        DELETE /mesh/services/NAME/ID /mesh/services/NAME/ID/drain /mesh/policies/NAME"""),
+        DELETE /mesh/services/NAME/ID/drain /mesh/policies/NAME"""),
     (IN_KEYSPACE, """GET /keyspaces/NAME/explain /keyspaces/NAME/digest /keyspaces/NAME/conflicts /keyspaces/NAME/lost /keyspaces/NAME/bft
         /keyspaces/NAME/transactions /keyspaces/NAME/saga-definitions"""),
     ({"ranges": set()}, """GET /keyspaces/NAME/transactions/ID
