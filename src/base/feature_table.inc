@@ -184,3 +184,4 @@ COT_FEATURE(kRedisDatabaseGrants, 13)  // grants on redis:databases
 COT_FEATURE(kWidenedRights, 13)  // users and roles record when they last gained a right
 COT_FEATURE(kErasableEventKeys, 13)  // a backup erases shredded event keys from earlier ones
 COT_FEATURE(kWorldReadableBuckets, 13)  // every node clears Bucket.world_readable
+COT_FEATURE(kNewUserNames, 13)  // users record that they got their names from this version on
