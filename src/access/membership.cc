@@ -149,6 +149,7 @@ void RenamePrincipal(Users& users, std::string_view from, std::string_view to) {
     user.key() = to;
     user.mapped().since = users.revision + 1;
     user.mapped().access_key_mask.clear();
+    user.mapped().has_old_name = false;
     users.users.insert(std::move(user));
     return;
   }

@@ -100,6 +100,9 @@ struct User {
   std::map<std::uint64_t, std::int64_t> revoked_tokens{};
   ExternalAccount external{};
   std::int64_t widened_ms = 0;  ///< see widening.h; needs Feature::kWidenedRights
+  /// It has had its name since before version 13, so what an earlier release has allowed to that
+  /// name is its own. False needs Feature::kNewUserNames.
+  bool has_old_name = false;
   friend bool operator==(const User&, const User&) = default;
 
   bool is_external() const { return !external.issuer.empty(); }

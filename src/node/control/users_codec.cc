@@ -185,6 +185,7 @@ void ToProto(const std::string& name, const User& user, control::User* out) {
   out->set_requests_per_second(user.requests_per_second);
   PutSqlRole(user.sql, *out);
   out->set_widened_ms(user.widened_ms);
+  out->set_has_new_name(!user.has_old_name);
   PutLogins(user, *out);
 }
 
@@ -207,6 +208,7 @@ User FromProto(const control::User& from) {
   user.requests_per_second = from.requests_per_second();
   user.sql = FromProto(from.sql());
   user.widened_ms = from.widened_ms();
+  user.has_old_name = !from.has_new_name();
   GetLogins(from, user);
   return user;
 }
