@@ -9,6 +9,7 @@
 #include "access/membership.h"
 #include "access/oidc.h"
 #include "access/widening.h"
+#include "base/feature.h"
 #include "node/access/in_flight.h"
 #include "node/access/oidc_logins.h"
 #include "node/access/redis_keyspaces.h"
@@ -309,6 +310,10 @@ Task<Result<Refusal>> AccessControl::Change(Edit edit, Instant deadline, Author 
     const WallInterval date = world_.DateNow();
     const std::int64_t now_ms = (date.earliest_ns / 2 + date.latest_ns / 2) / 1'000'000;
     access::NoteWidenedRights(*from, *next, store_.stores_widened_rights() ? now_ms : 0);
+    if (const auto map = store_.map();
+        map != nullptr && !HasFeature(map->active_version, Feature::kNewUserNames)) {
+      for (auto& [name, user] : next->users) user.has_old_name = true;
+    }
     if (*next == *from) break;
     if (!store_.stores_logins() && access::HasLoginRecords(*next)) {
       co_return Fail(ErrorCode::kUnimplemented,
