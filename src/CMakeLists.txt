@@ -5,7 +5,7 @@ set(COTERIE_ROOMS
     runtime security encryption session storage storage/chunks net model/redis/keys model/kv model/ranges model/cells model/tables model/proven model/streams model/events model/files
     model/redis/reply model/redis/words model/redis/rdb model/redis/types model/redis/scripts model/redis/commands
     node/control node/access node/host node/settings node/quota node/kind node/route node/ordered node/shards node/primary node/leaderless node/multi_leader node/paxos node/pbft node
-    service/tables service/txn service/files service/feeds service/backup service/commit service/streams service/events service/saga service/relay service/views service/redis
+    service/tables service/txn service/migration service/files service/feeds service/backup service/commit service/streams service/events service/saga service/relay service/views service/redis
     mesh mesh/xds service/mesh
     sql sql/parse sql/catalog sql/expr sql/logical sql/stats sql/state sql/estimate sql/rewrite sql/plan sql/bind
     sql/run sql/explain sql/print sql/system sql/activity sql/follow sql/external sql/effects sql/replication sql/views sql/plpgsql sql/define sql/serve
