@@ -261,6 +261,7 @@ std::string CurrentPrincipal(std::string_view text, std::string_view entry,
                              const access::Users& users) {
   const auto id = PolicyRoleId(entry);
   if (!id) return std::string(text);
+  if (*id == kNobodyId) return fmt::format("{} (no such user)", text);
   if (const auto user = access::FindPrincipal(users, *id)) {
     if (PrincipalNames(text, user->name)) return std::string(text);
     if (PrincipalNames(user->name, user->name)) return std::string(user->name);
@@ -414,7 +415,8 @@ FileStatus SetPolicy(Bucket& bucket, const std::string& text) {
   return {};
 }
 
-std::string PolicyDocument(const Bucket& bucket, const access::Users& users) {
+std::string PolicyDocument(Bucket bucket, const access::Users& users) {
+  BindOldAllows(bucket, users);
   simdjson::dom::parser parser;
   simdjson::dom::element document;
   simdjson::dom::element given;

@@ -23,7 +23,7 @@ std::string UserXml(const std::string& user);
 
 /// The policy as it was put. A Deny also lists the new names of renamed principals, so that a
 /// client which edits the document and puts it back does not lift the Deny.
-std::string PolicyDocument(const Bucket& bucket, const access::Users& users);
+std::string PolicyDocument(Bucket bucket, const access::Users& users);
 
 // Each replaces one part of a bucket's configuration by a document. What would have no effect here
 // is refused with NotImplemented.

@@ -29,6 +29,24 @@ std::set<access::RoleId> IdsOfPrincipals(const PolicyStatement& statement,
   return ids;
 }
 
+std::string EntryOfRoleId(access::RoleId id) { return kRoleIdMark + std::to_string(id); }
+
+bool IsUnboundName(const std::string& entry) {
+  return entry != "*" && entry != access::kRoot && !PolicyRoleId(entry);
+}
+
+void BindAllows(Bucket& bucket, const access::Users& users, bool only_old_names) {
+  for (PolicyStatement& statement : *bucket.mutable_policy()) {
+    if (statement.deny()) continue;
+    for (std::string& name : *statement.mutable_users()) {
+      if (!IsUnboundName(name)) continue;
+      const access::User* const user = users.Find(name);
+      const bool is_meant = user != nullptr && (user->has_old_name || !only_old_names);
+      name = EntryOfRoleId(is_meant ? access::FindPrincipal(users, name)->id() : kNobodyId);
+    }
+  }
+}
+
 }  // namespace
 
 std::optional<access::RoleId> PolicyRoleId(std::string_view entry) {
@@ -44,7 +62,7 @@ bool AddDeniedRoleIds(Bucket& bucket, const access::Users& users) {
   for (PolicyStatement& statement : *bucket.mutable_policy()) {
     if (!statement.deny()) continue;
     for (const access::RoleId id : IdsOfPrincipals(statement, users)) {
-      const std::string entry = kRoleIdMark + std::to_string(id);
+      const std::string entry = EntryOfRoleId(id);
       if (ListsPrincipal(statement, entry)) continue;
       statement.add_users(entry);
       added = true;
@@ -54,14 +72,25 @@ bool AddDeniedRoleIds(Bucket& bucket, const access::Users& users) {
 }
 
 void BindAllowedUsers(Bucket& bucket, const access::Users& users) {
-  for (PolicyStatement& statement : *bucket.mutable_policy()) {
-    if (statement.deny()) continue;
-    for (std::string& name : *statement.mutable_users()) {
-      const auto principal = access::FindPrincipal(users, name);
-      if (principal && principal->user != nullptr && name != "*" && name != access::kRoot)
-        name = kRoleIdMark + std::to_string(principal->id());
-    }
-  }
+  BindAllows(bucket, users, /*only_old_names=*/false);
+}
+
+bool HasOldAllows(const Bucket& bucket) {
+  return std::ranges::any_of(bucket.policy(), [](const PolicyStatement& statement) {
+    return !statement.deny() && std::ranges::any_of(statement.users(), IsUnboundName);
+  });
+}
+
+bool BindOldAllows(Bucket& bucket, const access::Users& users) {
+  if (!HasOldAllows(bucket)) return false;
+  BindAllows(bucket, users, /*only_old_names=*/true);
+  return true;
+}
+
+bool HasAllowForNobody(const Bucket& bucket) {
+  return std::ranges::any_of(bucket.policy(), [](const PolicyStatement& statement) {
+    return ListsPrincipal(statement, EntryOfRoleId(kNobodyId));
+  });
 }
 
 std::vector<std::string> RenamedPrincipals(const PolicyStatement& statement,

@@ -20,9 +20,19 @@ std::optional<access::RoleId> PolicyRoleId(std::string_view entry);
 /// False: none was missing.
 bool AddDeniedRoleIds(Bucket& bucket, const access::Users& users);
 
-/// Replaces each name in an Allow by its user's ID. Other names stay, and so does root, which a
+/// Replaces each name in the Allows of a new policy by its user's ID. Only root stays, which a
 /// restore does not replace.
 void BindAllowedUsers(Bucket& bucket, const access::Users& users);
+
+/// No user has this ID.
+inline constexpr access::RoleId kNobodyId = 0;
+
+/// Whether an earlier release has stored an Allow by name.
+bool HasOldAllows(const Bucket& bucket);
+/// Replaces each such name by the ID of the user who has had it since then, or else by kNobodyId.
+/// False: there was none.
+bool BindOldAllows(Bucket& bucket, const access::Users& users);
+bool HasAllowForNobody(const Bucket& bucket);
 
 /// The current names of the users and roles that the statement binds only by their IDs.
 std::vector<std::string> RenamedPrincipals(const PolicyStatement& statement,

@@ -1,8 +1,10 @@
 #include <gtest/gtest.h>
 
+#include "access/membership.h"
 #include "base/coding.h"
 #include "model/files/checksum.h"
 #include "model/files/confinement.h"
+#include "model/files/denied_roles.h"
 #include "model/files/redundancy.h"
 #include "model/files/rules.h"
 #include "placement/test_map.h"
@@ -125,6 +127,24 @@ TEST(FilePlacement, ConfinedFragmentsSpreadOverTheirDataCenters) {
     *bucket.mutable_redundancy() = redundancy;
     EXPECT_EQ(ChunksSurviveDataCenter(map, bucket), survives) << ToText(redundancy);
   }
+}
+
+// An Allow that was stored by name goes only to a user who has had that name ever since.
+TEST(BucketPolicies, AnOldAllowIsBoundOnlyToAnOldName) {
+  access::Users users;
+  for (const char* name : {"kept", "before", "created"}) users.users[name].has_old_name = true;
+  users.users["created"] = {};
+  access::RenamePrincipal(users, "before", "renamed");
+  Bucket bucket;
+  PolicyStatement& allow = *bucket.add_policy();
+  for (const char* name : {"kept", "renamed", "created", "missing", "*", "root"})
+    allow.add_users(name);
+  ASSERT_TRUE(BindOldAllows(bucket, users));
+  EXPECT_EQ(PolicyRoleId(allow.users(0)), access::FindPrincipal(users, "kept")->id());
+  for (const int i : {1, 2, 3}) EXPECT_EQ(PolicyRoleId(allow.users(i)), kNobodyId) << i;
+  EXPECT_EQ(allow.users(4), "*");
+  EXPECT_EQ(allow.users(5), "root");
+  EXPECT_FALSE(BindOldAllows(bucket, users));
 }
 
 }  // namespace

@@ -53,7 +53,7 @@ bool HoldsRole(const access::Users& users, const std::string& user, const std::s
 }
 
 /// The bucket with `user` added to each statement that has its ID, and to each Deny that has one of
-/// its roles; nullopt: none does.
+/// its roles; nullopt: the same as `bucket`.
 std::optional<Bucket> WithPrincipalsResolved(const Bucket& bucket, const access::Users& users,
                                              const std::string& user) {
   const auto is_held = [&](const std::string& role) { return HoldsRole(users, user, role); };
@@ -63,8 +63,10 @@ std::optional<Bucket> WithPrincipalsResolved(const Bucket& bucket, const access:
     return self && self->id() == id;
   };
   std::optional<Bucket> resolved;
+  // The migration may not have reached the row yet, and a feed reads the row's earlier versions.
+  if (HasOldAllows(bucket)) BindOldAllows(resolved.emplace(bucket), users);
   for (int i = 0; i < bucket.policy_size(); ++i) {
-    const PolicyStatement& statement = bucket.policy(i);
+    const PolicyStatement& statement = (resolved ? *resolved : bucket).policy(i);
     const bool applies = statement.deny() ? std::ranges::any_of(statement.users(), is_held)
                                           : std::ranges::any_of(statement.users(), is_own_id);
     if (!applies) continue;

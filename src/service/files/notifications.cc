@@ -82,6 +82,22 @@ std::string DestinationName(const PendingEvent& event) {
   return fmt::format("{} {}", event.to_sns() ? "SNS topic" : "stream", event.destination());
 }
 
+bool MaySendEvents(node::AccessControl& control, const std::optional<access::Principal>& author,
+                   std::string_view bucket, std::string_view destination, bool as_bucket_admin) {
+  if (!author || author->user == nullptr) return false;
+  const access::Rights* const rights =
+      control.RightsOf({std::string(author->name), author->user->since});
+  const std::string root = std::string(bucket) + '/';
+  return rights != nullptr &&
+         rights->AllowsKey(access::kWrite, keyspace::kStreamKeyspace, destination) &&
+         (!as_bucket_admin ||
+          rights->AllowsRange(access::kAdmin, keyspace::kFilesKeyspace, root, PrefixEnd(root)));
+}
+
+std::string BucketOfEvent(const PendingEvent& event) {
+  return event.key().substr(0, event.key().find('/'));
+}
+
 /// Whether the author of its rule still has the grants with which it configured the rule. A rule
 /// from before authentication belongs to root, the one user that enabling it requires.
 bool IsEventPermitted(node::AccessControl& control, const PendingEvent& event) {
@@ -89,14 +105,8 @@ bool IsEventPermitted(node::AccessControl& control, const PendingEvent& event) {
   const auto author = event.has_author()
                           ? access::FindPrincipal(control.users(), event.author().id())
                           : access::FindPrincipal(control.users(), access::kRoot);
-  if (!author || author->user == nullptr) return false;
-  const access::Rights* const rights =
-      control.RightsOf({std::string(author->name), author->user->since});
-  const std::string root = event.key().substr(0, event.key().find('/') + 1);
-  return rights != nullptr &&
-         rights->AllowsKey(access::kWrite, keyspace::kStreamKeyspace, event.destination()) &&
-         (!event.author().bucket_admin() ||
-          rights->AllowsRange(access::kAdmin, keyspace::kFilesKeyspace, root, PrefixEnd(root)));
+  return MaySendEvents(control, author, BucketOfEvent(event), event.destination(),
+                       event.author().bucket_admin());
 }
 
 /// Removes the events that are not permitted from `events` and from the outbox.
@@ -116,10 +126,6 @@ Task<FileStatus> DropForbiddenEvents(Service* service, EventRows* events) {
                               "configured them has lost a grant",
                               dropped.size(), example);
   co_return co_await Transact(service, RemoveEvents, &dropped);
-}
-
-std::string BucketOfEvent(const PendingEvent& event) {
-  return event.key().substr(0, event.key().find('/'));
 }
 
 /// Whether the Policy of its queue lets the event pass. If not, it is added to `done`, or its
@@ -226,6 +232,27 @@ Status RecordEvent(Metadata& metadata, const Bucket& bucket, std::string_view ke
     COT_TRY(metadata.Put(row, pending));
   }
   return Ok();
+}
+
+bool HasOldNotifications(const Bucket& bucket) {
+  return !bucket.owner().empty() && bucket.owner() != access::kRoot &&
+         !std::ranges::all_of(bucket.notifications(), &NotificationRule::has_author);
+}
+
+bool BindOldNotifications(Bucket& bucket, node::AccessControl& control) {
+  const auto creator = access::FindPrincipal(control.users(), bucket.owner());
+  if (!creator || creator->user == nullptr || !creator->user->has_old_name) return false;
+  bool bound = false;
+  for (NotificationRule& rule : *bucket.mutable_notifications()) {
+    if (rule.has_author() || !MaySendEvents(control, creator, bucket.name(), DestinationOf(rule),
+                                            /*as_bucket_admin=*/true)) {
+      continue;
+    }
+    rule.mutable_author()->set_id(creator->id());
+    rule.mutable_author()->set_bucket_admin(true);
+    bound = true;
+  }
+  return bound;
 }
 
 void Service::DeliverSoon(EventRows events) {

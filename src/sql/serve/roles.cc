@@ -1,7 +1,6 @@
 #include "sql/serve/roles.h"
 
 #include <fmt/format.h>
-#include <fmt/ranges.h>
 
 #include <algorithm>
 #include <utility>
@@ -99,68 +98,46 @@ SqlResult<std::string> RunRoleStatement(SessionState& session, const Node& node,
   }
 }
 
-/// Adds the missing role IDs to the policies that have the principal `name`, unless `control` is
-/// null. `buckets`: those with a statement that will not follow a rename.
-Task<Status> BindPoliciesNaming(node::RangeTransaction* rows, const node::AccessControl* control,
-                                std::string name, std::vector<std::string>* buckets) {
+/// Adds the missing IDs to the bucket policies that have the principal `name`.
+Task<Status> BindPoliciesNaming(node::RangeTransaction* rows, const Database::Host* host,
+                                std::string name) {
   constexpr std::uint32_t kPageRows = 64;
   const auto has_name = [&name](const files::PolicyStatement& statement) {
     return std::ranges::find(statement.users(), name) != statement.users().end();
   };
-  const auto stays_behind = [&](const files::PolicyStatement& statement) {
-    return has_name(statement) && (control == nullptr || !statement.deny());
-  };
-  buckets->clear();
   const std::string all = files::RowKey(files::Table::kBuckets);
   txn::ScanPart part{all, PrefixEnd(all), kPageRows};
   while (!part.begin.empty() && part.begin < part.end) {
     COT_CO_ASSIGN(txn::ScanPage page, co_await rows->ScanSome(part));
     for (const txn::Item& row : page.items) {
       COT_CO_ASSIGN(auto bucket, files::ParseRow<files::Bucket>(row.value()));
-      if (std::ranges::any_of(bucket.policy(), stays_behind)) buckets->push_back(bucket.name());
-      if (control != nullptr && std::ranges::any_of(bucket.policy(), has_name) &&
-          files::AddDeniedRoleIds(bucket, control->users())) {
-        COT_CO_TRY(rows->Put(row.key(), bucket.SerializeAsString()));
+      if (std::ranges::none_of(bucket.policy(), has_name)) continue;
+      if (!host->has_feature(Feature::kFilePermissions)) {
+        co_return Fail(ErrorCode::kUnimplemented,
+                       "A bucket policy names the role. Finish the upgrade before you rename it.");
       }
+      const bool denies = files::AddDeniedRoleIds(bucket, host->access->users());
+      const bool allows = files::BindOldAllows(bucket, host->access->users());
+      if (denies || allows) COT_CO_TRY(rows->Put(row.key(), bucket.SerializeAsString()));
     }
     part.begin = std::move(page.next);
   }
   co_return Ok();
 }
 
-/// A Deny lacks a role's ID if it is older than the role, or than version 12. The IDs come from the
-/// committed roles, so a rollback has nothing to undo.
+/// A Deny lacks a role's ID if it is older than the role, or than version 12, and an old Allow
+/// until it is migrated. The IDs come from the committed roles, so a rollback has nothing to undo.
 Task<SqlStatus> PreparePoliciesForRename(SessionState* session, std::string old_name) {
-  const bool has_ids = session->database.host.has_feature(Feature::kFilePermissions);
-  const node::AccessControl* const control = has_ids ? session->database.host.access : nullptr;
-  std::vector<std::string> buckets;
+  Database& database = session->database;
   const auto bind = [&](node::RangeTransaction& rows) {
-    return BindPoliciesNaming(&rows, control, old_name, &buckets);
+    return BindPoliciesNaming(&rows, &database.host, old_name);
   };
-  runtime::World& world = session->database.world();
-  const auto read = co_await session->database.ranges().Run(keyspace::kFilesKeyspace, bind,
-                                                            world.Now() + kRoleChangeTimeout);
-  if (read ? buckets.empty() : read.error().code == ErrorCode::kNoKeyspace) co_return SqlStatus();
-  if (!read && has_ids) {
-    SqlError error{.state = "55000", .message = "could not update bucket policies for the role"};
-    error.detail = Describe(read.error());
-    co_return std::unexpected(std::move(error));
-  }
-  SqlError warning{.state = "01000"};
-  warning.message =
-      read ? fmt::format(R"(bucket policies that name "{}" do not fully apply to the renamed role)",
-                         old_name)
-           : fmt::format(R"(could not check whether a bucket policy names "{}")", old_name);
-  const std::string detail =
-      read ? fmt::format("Buckets: {}.", fmt::join(buckets, ", ")) : Describe(read.error());
-  world.log().Warn("sql", "{}. {}", warning.message, detail);
-  // CREATEROLE alone gives no right to the names of buckets.
-  if (ClusterActor(*session)->administers) warning.detail = detail;
-  warning.hint = fmt::format(
-      "Put the policies again with the new name. Until then, their {} with the old name.",
-      has_ids ? "Allow statements stay" : "Allow and Deny statements stay");
-  session->Notice("WARNING", std::move(warning));
-  co_return SqlStatus();
+  const auto bound = co_await database.ranges().Run(keyspace::kFilesKeyspace, bind,
+                                                    database.world().Now() + kRoleChangeTimeout);
+  if (bound || bound.error().code == ErrorCode::kNoKeyspace) co_return SqlStatus();
+  SqlError error{.state = "55000", .message = "could not update bucket policies for the role"};
+  error.detail = Describe(bound.error());
+  co_return std::unexpected(std::move(error));
 }
 
 }  // namespace
