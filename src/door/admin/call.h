@@ -126,7 +126,7 @@ Handler GetStatus, GetHealth, GetMetrics, GetSlow, GetBreakers, ListJobs, GetLog
 Handler GetEncryption, RotateEncryptionKey;
 Handler ListNodes, CreateJoinToken, DrainNode, UndrainNode, RemoveNode;
 Handler GetSettings, ChangeSetting, RevokeCertificates;
-Handler GetUpgrade, HoldVersion, FinalizeUpgrade;
+Handler GetUpgrade, HoldVersion, FinalizeUpgrade, RestartMigrations;
 Handler ListUsers, ChangeUsers, LogIn, CreateToken, GetAccessKey, GetAudit;
 Handler GetConsoleAsset, GetSession, GetCluster, ExplainKeyspace, ControlDemoNode;
 Handler ListKeys, GetKeyValue, RunSql, ListBuckets, ListObjects, CheckBucket;
