@@ -3,7 +3,7 @@ find_package(CLI11 REQUIRED)
 coterie_library(coterie_cli
   SOURCES backup/backup_command.cc backup/import_command.cc backup/import_etcd.cc backup/import_postgres.cc backup/recover_command.cc backup/restore_command.cc backup/schedule_command.cc bench/bench_command.cc
           bench/bft_load.cc bench/etcd_load.cc bench/latency_histogram.cc bft/bft_asking.cc bft/bft_client.cc bft/bft_command.cc
-          bft/bft_save.cc bft/bft_several.cc cluster/breakers_command.cc cluster/context_command.cc cluster/debug_command.cc cluster/jobs_command.cc cluster/upgrade_command.cc
+          bft/bft_save.cc bft/bft_several.cc cluster/breakers_command.cc cluster/cluster_migrations.cc cluster/context_command.cc cluster/debug_command.cc cluster/jobs_command.cc cluster/upgrade_command.cc
           cluster/access_findings.cc cluster/doctor_command.cc cluster/node_command.cc cluster/settings_command.cc cluster/settings_view.cc cluster/status_command.cc cluster/status_sizes.cc
           common/cluster_command.cc common/command_groups.cc common/command_help.cc common/command_line.cc common/exit_code.cc
           common/member_answers.cc common/output_format.cc config/config.cc config/etcd_flags.cc config/keyspace_text.cc config/settings.cc

@@ -28,6 +28,7 @@
 #include "server/kinds.h"
 #include "server/lanes.h"
 #include "server/map_metrics.h"
+#include "server/migration_table.h"
 #include "server/reactor_services.h"
 #include "server/trace_exporter.h"
 #include "service/backup/scheduler.h"
@@ -105,6 +106,7 @@ struct Server::Parts {
   std::vector<std::string> former_chunk_directories;
   std::unique_ptr<files::FileStorage> files;
   std::unique_ptr<mesh::ControlPlane> mesh;
+  std::unique_ptr<node::Migrations> migrations;
 
   std::unique_ptr<node::BackupScheduler> backup_scheduler;
   std::unique_ptr<door::Host> offered;  // what the doors stand on
@@ -308,6 +310,7 @@ void Server::Parts::BeginWork() {
   relays->Start();
   files->Start();
   mesh->Start();
+  migrations->Start();
   batch_replayer = std::make_unique<node::BatchReplayer>(node->world(), kinds->shards());
   batch_replayer->Start();
   scope.Spawn(FollowMap());
@@ -335,6 +338,8 @@ void Server::Parts::MakeDoors() {
       mesh::ControlPlane::Parts{node->world(), kinds->shards(), node->transport(), *feeds, *gossip,
                                 node->users(), node->config().name, node->config().failure_domain,
                                 [this] { return node->config().request_timeout; }});
+  migrations = std::make_unique<node::Migrations>(node->world(), kinds->shards(),
+                                                  MigrationTable(&files->On(0)));
   outgoing->SetDiscovery([this](const std::string& host) { return mesh->Resolve(host); });
   offered = std::make_unique<door::Host>(
       door::Host{.world = node->world(),
@@ -356,6 +361,7 @@ void Server::Parts::MakeDoors() {
                  .sagas = sagas.get(),
                  .feeds = feeds.get(),
                  .relays = relays.get(),
+                 .migrations = migrations.get(),
                  .files = files.get(),
                  .mesh = mesh.get(),
                  .outgoing = outgoing.get(),

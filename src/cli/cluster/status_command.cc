@@ -8,6 +8,7 @@
 #include <string>
 #include <vector>
 
+#include "cli/cluster/cluster_migrations.h"
 #include "cli/cluster/status_sizes.h"
 #include "cli/common/cluster_command.h"
 #include "cli/common/command.h"
@@ -79,12 +80,14 @@ Seen Look(const StatusOptions& options) {
     return {.code = Complain(*why), .denied = why->code == ErrorCode::kPermissionDenied};
   }
   Seen seen;
-  seen.healthy = view.IsHealthy();
+  const Json migrations = options.wait.empty() ? Json::Array() : PendingMigrations(view.nodes);
+  seen.healthy = view.IsHealthy() && migrations.items().empty();
   Result<Json> sizes = Json();
   if (options.sizes && view.AnyAnswered() && (options.wait.empty() || seen.healthy))
     sizes = FetchSizes(options.cluster);
   if (!sizes) seen.code = Complain(sizes.error());
   seen.text = StatusOutput(options, view, sizes.value_or(Json()));
+  if (options.format == OutputFormat::kText) seen.text += MigrationsText(migrations);
   const bool available = std::ranges::all_of(view.keyspaces, &KeyspaceView::IsAvailable);
   if (!view.AnyAnswered()) {
     seen.code = kExitCannotConnect;

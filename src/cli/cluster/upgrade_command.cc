@@ -7,6 +7,7 @@
 #include <utility>
 #include <vector>
 
+#include "cli/cluster/cluster_migrations.h"
 #include "cli/common/cluster_command.h"
 #include "cli/common/command_line.h"
 #include "cli/common/exit_code.h"
@@ -50,7 +51,11 @@ Result<Json> AskNewestNode(const ClusterChoice& cluster, const std::string& acti
         node::kOldestHeldVersion);
     return std::unexpected(std::move(error));
   }
-  if (action.empty()) return states[newest];
+  if (action.empty()) {
+    Json state = *states[newest];
+    state.Set("migrations", PendingMigrations(nodes));
+    return state;
+  }
   return CallAdmin({{nodes[newest].admin, "POST", "/upgrade/" + action, "", ""}}, kChangePatience)
       .front();
 }
@@ -83,6 +88,7 @@ int RunUpgradeAction(const UpgradeOptions& options, const std::string& action) {
   }
   fmt::print("{}\n", UpgradeSummary(*state));
   if (!action.empty()) return kExitOk;
+  fmt::print("{}", MigrationsText((*state)["migrations"]));
   fmt::print("\n{:<16} {}\n", "node", "supports");
   for (const Json& node : (*state)["nodes"].items()) {
     const Json& version = node["supported_version"];

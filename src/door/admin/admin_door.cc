@@ -94,7 +94,8 @@ AdminParts PartsOf(const Host& host) {
           .outgoing = host.outgoing,
           .encryption = host.encryption,
           .doors = &host.doors,
-          .relays = host.relays};
+          .relays = host.relays,
+          .migrations = host.migrations};
 }
 
 }  // namespace

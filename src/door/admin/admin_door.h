@@ -29,6 +29,7 @@ class Commits;
 class Events;
 class Feeds;
 class Logins;
+class Migrations;
 class Queues;
 class Relays;
 class RestoreMarks;
@@ -70,6 +71,7 @@ struct AdminParts {
   /// Of the whole process, for their counts.
   const std::vector<std::unique_ptr<Door>>* doors = nullptr;
   node::Relays* relays = nullptr;
+  node::Migrations* migrations = nullptr;
 };
 
 struct AdminState;

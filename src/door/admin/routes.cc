@@ -93,6 +93,7 @@ constexpr Route kRoutes[] = {
     {"GET", "/upgrade", kAnyUser, GetUpgrade},
     {"POST", "/upgrade/hold", kCluster, HoldVersion},
     {"POST", "/upgrade/finalize", kCluster, FinalizeUpgrade},
+    {"POST", "/upgrade/migrate", kCluster, RestartMigrations},
     {"GET", "/encryption", kAnyUser, GetEncryption},
     {"POST", "/encryption/rotate", kCluster, RotateEncryptionKey},
     {"GET", "/settings", kAnyUser, GetSettings},

@@ -23,6 +23,7 @@
 #include "placement/sites.h"
 #include "runtime/turns.h"
 #include "service/backup/backups.h"
+#include "service/migration/migrations.h"
 
 namespace coterie::door::admin {
 namespace {
@@ -228,6 +229,16 @@ json::Array ConditionsJson(runtime::World& world) {
   return list;
 }
 
+json::Array MigrationsJson(node::Migrations* migrations) {
+  json::Array list;
+  if (migrations == nullptr) return list;
+  for (const node::MigrationProgress& one : migrations->Pending()) {
+    list.Add(
+        {{"keyspace", one.keyspace}, {"migration", one.migration}, {"converted", one.converted}});
+  }
+  return list;
+}
+
 json::Object ClockJson(runtime::World& world) {
   const WallInterval wall = world.WallNow();
   const WallInterval date = world.DateNow();
@@ -336,6 +347,7 @@ AsyncResponse GetStatus(Call* call) {
            {"sites", sites},
            {"lanes", ReactorsJson(*call)},
            {"conditions", ConditionsJson(node.world())},
+           {"migrations", MigrationsJson(parts.migrations)},
            {"state_bytes", details.bytes}});
   if (brief) out.Add("omitted_below", map->next_node);
   out.Merge(survey);

@@ -6,6 +6,7 @@
 #include "node/control/operator_control.h"
 #include "node/host/transport.h"
 #include "node/node.h"
+#include "service/migration/migrations.h"
 
 namespace coterie::door::admin {
 namespace {
@@ -41,6 +42,11 @@ AsyncResponse HoldVersion(Call* call) {
 AsyncResponse FinalizeUpgrade(Call* call) {
   COT_CO_TRY(co_await call->node.operators().FinalizeUpgrade(call->deadline));
   co_return JsonReply(UpgradeJson(*call));
+}
+
+AsyncResponse RestartMigrations(Call* call) {
+  if (call->parts.migrations != nullptr) call->parts.migrations->Restart();
+  co_return JsonReply(json::Object());
 }
 
 }  // namespace coterie::door::admin

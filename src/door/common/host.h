@@ -31,6 +31,7 @@ class FailureDetector;
 class Feeds;
 class Lanes;
 class LiveSettings;
+class Migrations;
 class Node;
 class Queues;
 class Relays;
@@ -65,6 +66,7 @@ struct Host {
   node::Sagas* sagas = nullptr;      ///< of all keyspaces partitioned by range (service/saga/)
   node::Feeds* feeds = nullptr;      ///< of all keyspaces' changes (node/kind/feeds.h)
   node::Relays* relays = nullptr;    ///< of all SQL databases (service/relay/)
+  node::Migrations* migrations = nullptr;
   files::FileStorage* files = nullptr;
   mesh::ControlPlane* mesh = nullptr;
   net::Outgoing* outgoing = nullptr;                 ///< the way to services outside of the cluster

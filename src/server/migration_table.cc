@@ -1,0 +1,34 @@
+#include "server/migration_table.h"
+
+#include <string>
+#include <utility>
+
+#include "keyspace/files.h"
+#include "service/files/bucket_migrations.h"
+
+namespace coterie::server {
+namespace {
+
+bool IsFileMetadata(const placement::Keyspace& keyspace) {
+  return keyspace.promise.name == keyspace::kFilesKeyspace;
+}
+
+}  // namespace
+
+std::vector<node::Migration> MigrationTable(files::Service* files) {
+  const auto on_files = [files](auto step) {
+    return [files, step](const std::string& /*keyspace*/, std::string from) {
+      return step(files, std::move(from));
+    };
+  };
+  return {
+      {.name = "bucket policies",
+       .applies_to = IsFileMetadata,
+       .step = on_files(files::MigrateBucketPolicies)},
+      {.name = "bucket notifications",
+       .applies_to = IsFileMetadata,
+       .step = on_files(files::MigrateBucketNotifications)},
+  };
+}
+
+}  // namespace coterie::server

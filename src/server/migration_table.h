@@ -1,0 +1,16 @@
+#pragma once
+
+#include <vector>
+
+#include "service/migration/migrations.h"
+
+namespace coterie::files {
+class Service;
+}
+
+namespace coterie::server {
+
+/// All migrations of stored data. `files` is the first reactor's, and outlives the result.
+std::vector<node::Migration> MigrationTable(files::Service* files);
+
+}  // namespace coterie::server
