@@ -22,6 +22,7 @@
 #include "backup/restore.h"
 #include "backup/restore_access.h"
 #include "backup/sql_repair.h"
+#include "cli/cluster/cluster_migrations.h"
 #include "cli/common/cluster_command.h"
 #include "cli/common/exit_code.h"
 #include "cli/common/output_format.h"
@@ -312,6 +313,8 @@ int RunRestore(const BackupOptions& given) {
   const auto report = RestoresWholeCluster(options)
                           ? RestoreEverything(options, *backups->session, **backup)
                           : RestoreParts(options, *backups->session, **backup);
+  // Also after an error, since some of the backup may be restored.
+  if (!options.dry_run) RestartMigrations(options.cluster);
   const bool incomplete = RestoresAllKeyspaces(options) && !manifest.complete;
   if (incomplete) {
     for (const std::string& omission : OmissionsOf(manifest)) fmt::print(stderr, "{}\n", omission);
