@@ -28,6 +28,7 @@ def cluster(s):
     s.send("POST /upgrade/hold")
     s.change("upgrade finalize")
     s.send("POST /upgrade/finalize")
+    s.send("POST /upgrade/migrate")
     s.change("node token")
     s.send("POST /nodes/token", {"valid_for_s": "60"})
     s.send("POST /fault?heal=1")

@@ -96,6 +96,7 @@ OTHERS = [
 CLUSTER = """GET /slow /jobs /breakers /log /audit /verify /verify/ID /users /oidc /restore-progress /backup-schedules
     /backup-schedules/NAME /views
     POST /verify /nodes/token /encryption/rotate /upgrade/hold /upgrade/finalize /nodes/NAME/drain /nodes/NAME/undrain /settings /fault
+    /upgrade/migrate
     /nodes/NAME/kill /nodes/NAME/restart /users /oidc /oidc-providers /buckets/NAME/check /certificates /keyspaces /keyspaces/NAME/replace
     /restore-progress /backup-schedules /backup-schedules/NAME /backup-schedules/NAME/run /backup-schedules/NAME/pause
     /backup-schedules/NAME/resume /mesh/ca /mesh/settings /views /views/NAME
