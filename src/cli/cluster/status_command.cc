@@ -135,7 +135,7 @@ void AddStatus(Command& app, Run& run) {
   AddOutput(*command, options->format);
   command
       ->AddOption("--wait", options->wait,
-                  "wait until all nodes are ready and all data has its full redundancy")
+                  "wait until all nodes are ready, and all data is migrated and fully redundant")
 
       ->OneOf({"healthy"});
   command->AddOption("--timeout,--patience", options->patience, "how long --wait waits")
