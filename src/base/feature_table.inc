@@ -185,3 +185,4 @@ COT_FEATURE(kWidenedRights, 13)  // users and roles record when they last gained
 COT_FEATURE(kErasableEventKeys, 13)  // a backup erases shredded event keys from earlier ones
 COT_FEATURE(kWorldReadableBuckets, 13)  // every node clears Bucket.world_readable
 COT_FEATURE(kNewUserNames, 13)  // users record that they got their names from this version on
+COT_FEATURE(kSqlPublicConnect, 13)  // roles and databases are marked for PUBLIC's default CONNECT
