@@ -23,6 +23,8 @@ constexpr std::string_view kAttributePrefix = "sqs.attribute.";
 constexpr std::string_view kTagPrefix = "sqs.tag.";
 constexpr char kPolicySetting[] = "sqs.attribute.Policy";
 /// Stays when the Policy is removed, which must not admit the senders that it kept out.
+/// It does not wait for version 13, since removing a policy would meanwhile open its queue to every
+/// topic. Release 12 keeps and ignores it.
 constexpr char kHadPolicySetting[] = "sqs.had.policy";
 /// Like SqsManagedSseEnabled, it leaves the choice of the key to the service.
 constexpr std::string_view kManagedKeyAlias = "alias/aws/sqs";

@@ -28,7 +28,8 @@ inline constexpr std::size_t kRemovalMarksMax = 256;
 inline constexpr char kRemovalMarkPrefix[] = "removed account ";
 inline constexpr char kMergedRemovalMark[] = "removed accounts";
 /// The date up to which all tokens are refused. A restore sets it, since its backup cannot know of
-/// later removals and logouts.
+/// later removals and logouts. It does not wait for version 13, since the tokens of those would
+/// meanwhile be valid again. Release 12 keeps and ignores it.
 inline constexpr char kRestoredAccountsMark[] = "restored accounts";
 
 /// It has a digest, because an issuer and a subject can exceed kSettingBytesMax.
