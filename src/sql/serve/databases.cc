@@ -39,11 +39,12 @@ SqlStatus CheckDatabaseFlags(const SessionState& session, const DatabaseOptions&
 
 /// Stores what pg_database shows. `locale`: only of a new database.
 RoleChange DatabaseRecordChange(const std::string& database, const DatabaseOptions& options,
-                                const std::optional<catalog::Locale>& locale = std::nullopt) {
-  return {.what = "", .make = [database, options, locale](access::Users& users) {
+                                const std::optional<catalog::Locale>& locale = std::nullopt,
+                                bool admits_public = false) {
+  return {.what = "", .make = [database, options, locale, admits_public](access::Users& users) {
             catalog::DatabaseSecurity record = DatabaseSecurityIn(users, database);
             if (locale) {
-              record.set_admits_public(true);
+              record.set_admits_public(admits_public);
               record.set_c_ctype(locale->c_ctype());
               record.set_icu_locale(locale->icu());
             }
@@ -109,7 +110,9 @@ Task<SqlStatus> CreateWithOptions(SessionState* session, std::string name,
   const bool warns = wanted.source.empty() && !IsSameLocale(wanted.locale, {});
   COT_CO_TRY(co_await host.create_database(std::move(wanted)));
   if (warns) session->Notice("WARNING", PartialLocaleWarning(locale));
-  if (HasOwnership(*session)) AddRoleChange(*session, DatabaseRecordChange(name, options, locale));
+  const bool admits_public = host.has_feature(Feature::kSqlPublicConnect);
+  if (HasOwnership(*session))
+    AddRoleChange(*session, DatabaseRecordChange(name, options, locale, admits_public));
   co_return SqlStatus();
 }
 

@@ -26,7 +26,7 @@ namespace {
 
 /// Not before version 13: older nodes ignore the mark, and a rollback would lock the role out.
 bool MarksSqlLogins(const SessionState& session) {
-  return session.database.host.has_feature(Feature::kWidenedRights);
+  return session.database.host.has_feature(Feature::kSqlPublicConnect);
 }
 
 struct RoleOptions {
