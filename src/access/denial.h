@@ -19,12 +19,4 @@ inline std::string LacksPermission(std::string_view user, Access access, std::st
   return fmt::format("User '{}' lacks {} permission on {} '{}'.", user, permission, type, name);
 }
 
-/// For a user whose grant would suffice but for Rights::CloseSqlKeys.
-inline std::string LacksBypass(std::string_view user, std::string_view keyspace) {
-  return fmt::format(
-      "Database '{}' has row-level security, so outside SQL user '{}' needs BYPASSRLS or admin "
-      "permission on it.",
-      keyspace, user);
-}
-
 }  // namespace coterie::access

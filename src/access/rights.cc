@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <bit>
+#include <set>
 #include <utility>
 
 #include "access/file_grants.h"
@@ -49,7 +50,7 @@ std::vector<Principal> InheritedRoles(const Users& users, const User& user) {
 }  // namespace
 
 Rights::Rights(const Users& users, const User& user, const RedisKeyspaces& redis)
-    : root_(user.roles.contains(kRoot)) {
+    : root_(user.roles.contains(kRoot)), has_bypass_(user.sql.Has(SqlRole::kBypassRowSecurity)) {
   std::vector<const Grant*> grants;
   const auto collect = [&](const std::vector<Grant>& of) {
     for (const Grant& grant : of) grants.push_back(&grant);
@@ -104,7 +105,6 @@ const Range* Rights::Find(Access access, std::string_view keyspace, std::string_
 }
 
 bool Rights::AllowsKey(Access access, std::string_view keyspace, std::string_view key) const {
-  if (IsClosed(access, keyspace, key)) return false;
   return root_ || Find(access, keyspace, key) != nullptr;
 }
 
@@ -122,22 +122,10 @@ bool Rights::AllowsSome(Access access, std::string_view keyspace) const {
 bool Rights::AllowsRange(Access access, std::string_view keyspace, std::string_view begin,
                          std::string_view end) const {
   if (root_) return true;
-  if (IsClosed(access, keyspace, begin)) return false;
   const Range* const range = Find(access, keyspace, begin);
   if (range == nullptr) return false;
   if (range->end.empty() || COT_ACCESS_MUTANT(kIgnoreEnd)) return true;
   return !end.empty() && end <= range->end;
-}
-
-void Rights::CloseSqlKeys(const std::string& keyspace) {
-  if (AllowsAll(kAdmin, keyspace)) return;
-  if (in_sql_ == nullptr) in_sql_ = std::make_shared<const Rights>(*this);
-  closed_.insert(keyspace);
-}
-
-bool Rights::IsClosed(Access access, std::string_view keyspace, std::string_view key) const {
-  constexpr std::string_view kAfterSqlKeys = "\2";
-  return !closed_.empty() && access != kAdmin && key < kAfterSqlKeys && closed_.contains(keyspace);
 }
 
 }  // namespace coterie::access

@@ -2,8 +2,6 @@
 
 #include <array>
 #include <map>
-#include <memory>
-#include <set>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -42,23 +40,19 @@ class Rights {
   /// Machines, users, keyspaces to come: the whole cluster.
   bool administers() const { return AllowsAll(kAdmin, kEveryKeyspace); }
   bool root() const { return root_; }
-
-  /// Withdraws reading and writing the keys that SQL stores in a keyspace, and thus the keyspace as
-  /// a whole, unless it administers that. Only for use while it is being set up.
-  void CloseSqlKeys(const std::string& keyspace);
-  /// As it was before CloseSqlKeys. SQL goes by these, since it applies the policies itself.
-  const Rights& in_sql() const { return in_sql_ != nullptr ? *in_sql_ : *this; }
+  /// Whether it may get at a database's stored rows outside SQL, where no policy applies to them.
+  /// It needs a grant for that as well.
+  bool BypassesPolicies(std::string_view keyspace) const {
+    return has_bypass_ || AllowsAll(kAdmin, keyspace);
+  }
 
  private:
   using Ranges = std::vector<Range>;         // apart from one another, ascending
   using OfKeyspace = std::array<Ranges, 3>;  // by access
   const Range* Find(Access access, std::string_view keyspace, std::string_view key) const;
 
-  bool IsClosed(Access access, std::string_view keyspace, std::string_view key) const;
-
-  std::set<std::string, std::less<>> closed_;
-  std::shared_ptr<const Rights> in_sql_;
   bool root_ = false;
+  bool has_bypass_ = false;
   OfKeyspace every_;                                      // of keyspaces that no grant names
   std::map<std::string, OfKeyspace, std::less<>> named_;  // and every_'s with them
 };

@@ -21,6 +21,7 @@
 #include "net/resolver.h"
 #include "node/access/author.h"
 #include "security/scram.h"
+#include "sql/follow/feed_guard.h"
 
 namespace coterie::door::admin {
 
@@ -45,6 +46,7 @@ struct AdminState {
   std::map<std::string, PendingLogin> logins{};   ///< by nonce
   std::map<std::size_t, node::LaneLoad> loads{};  ///< by reactor, as of an earlier /status
   FollowedSources followed{};                     ///< by keyspace
+  sql::FeedGuard feed_guard{};
 };
 
 /// One request, whose client has the permission of its route. It outlives the handler.
@@ -91,7 +93,10 @@ struct Call {
   Status PermitReading(const access::Range& keys) const;
   /// Whether a response may quote any key or value of the keyspace to this client.
   bool MayQuote(std::string_view keyspace) const;
-  /// Shown if MayQuote, unless the client asks for `?redact=1`.
+  /// As access::Rights::BypassesPolicies; true without authentication.
+  bool BypassesPolicies(std::string_view keyspace) const;
+  /// Shown if MayQuote, unless the client asks for `?redact=1`. Borders among the keys of SQL or of
+  /// the cluster need admin permission on the keyspace.
   Borders BordersOf(std::string_view keyspace) const;
   /// A handler that streams ends when this changes, so that its client is authorized again.
   std::uint64_t UsersRevision() const;

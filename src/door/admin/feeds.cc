@@ -38,9 +38,14 @@ std::string EventsText(const std::string& keyspace, const feed::Page& page) {
   return text.empty() ? ":\n\n" : text;  // a comment shows whether anybody is there
 }
 
-/// The page without the objects that the client may not list.
+/// The page without the objects that the client may not list. Errors: those of sql::FeedGuard.
 runtime::Task<Result<feed::Page>> VisibleChanges(Call* call, Result<feed::Page> page) {
-  if (!page || call->name() != keyspace::kFilesKeyspace) co_return page;
+  if (!page) co_return page;
+  if (call->name() != keyspace::kFilesKeyspace) {
+    if (call->BypassesPolicies(call->name())) co_return page;
+    co_return co_await call->state.feed_guard.Check(&call->node.world(), call->parts.directory,
+                                                    call->name(), std::move(*page));
+  }
   const files::Caller caller = FileCaller(*call);
   co_return co_await files::VisibleEvents(call->parts.files, &caller, std::move(*page));
 }
@@ -117,7 +122,7 @@ AsyncResponse FollowFeed(Call* call) {
       // No follower keeps its copy of the page while it waits.
       std::string text = EventsText(keyspace, std::exchange(*page, {}));
       co_await client->Send(std::move(text));
-    } else if (node::IsOver(page.error())) {
+    } else if (node::IsOver(page.error()) || page.error().code == ErrorCode::kPermissionDenied) {
       co_await client->Send("event: error\ndata: " + ErrorJson(page.error()) + "\n");
       co_return net::HttpResponse{};
     } else {

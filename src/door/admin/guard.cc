@@ -1,6 +1,7 @@
 // Authentication, and the check of a route's permission.
 #include <fmt/format.h>
 
+#include <algorithm>
 #include <utility>
 
 #include "access/denial.h"
@@ -12,6 +13,7 @@
 #include "keyspace/streams.h"
 #include "node/access/logins.h"
 #include "node/kind/change_topics.h"
+#include "service/commit/operations.h"
 
 namespace coterie::door::admin {
 namespace {
@@ -49,8 +51,6 @@ Status CheckPermission(const Route& route, const Call& call) {
         return Ok();
       for (const access::Access one : {needed.access, needed.also}) {
         if (rights->AllowsAll(one, call.name())) continue;
-        if (rights->in_sql().AllowsAll(one, call.name()))
-          return Fail(ErrorCode::kPermissionDenied, access::LacksBypass(user, call.name()));
         const bool needs_admin =
             call.name() == access::kFileGrants && !rights->AllowsAll(access::kAdmin, call.name());
         return Fail(ErrorCode::kPermissionDenied,
@@ -131,8 +131,6 @@ Status Call::PermitReading(const access::Range& keys) const {
   if (held == nullptr || held->administers() ||
       held->AllowsRange(access::kRead, name(), keys.begin, keys.end))
     return Ok();
-  if (user && held->in_sql().AllowsRange(access::kRead, name(), keys.begin, keys.end))
-    return Fail(ErrorCode::kPermissionDenied, access::LacksBypass(user->user, name()));
   return Fail(ErrorCode::kPermissionDenied,
               access::LacksPermission(user ? user->user : "", access::kRead, name() + " keys",
                                       ToText(keys)));
@@ -145,8 +143,24 @@ bool Call::MayQuote(std::string_view keyspace) const {
          held->AllowsAll(access::kAdmin, keyspace) || held->AllowsAll(access::kRead, keyspace);
 }
 
+bool Call::BypassesPolicies(std::string_view keyspace) const {
+  const access::Rights* const held = rights();
+  return held == nullptr || is_owner || held->BypassesPolicies(keyspace);
+}
+
 Borders Call::BordersOf(std::string_view keyspace) const {
-  return MayQuote(keyspace) && Query("redact") != "1" ? Borders::kShown : Borders::kHidden;
+  if (!MayQuote(keyspace) || Query("redact") == "1") return Borders::kHidden;
+  const access::Rights* const held = rights();
+  if (held == nullptr || is_owner || held->AllowsAll(access::kAdmin, keyspace))
+    return Borders::kShown;
+  // A key of SQL's or of a view's state can quote a row that this reader may not see.
+  const auto is_internal = [](const placement::Shard& shard) {
+    return !shard.begin.empty() && shard.begin < node::kAfterSqlKeys;
+  };
+  const placement::ClusterMapPtr map = parts.control->map();
+  const placement::Keyspace* const found = map->Find(keyspace);
+  return found == nullptr || std::ranges::any_of(found->shards, is_internal) ? Borders::kHidden
+                                                                             : Borders::kShown;
 }
 
 std::uint64_t Call::UsersRevision() const {

@@ -111,6 +111,7 @@ AsyncResponse RunKeyTransaction(Call* call) {
   if (keyspace != nullptr && keyspace::IsByzantine(keyspace->promise)) {
     co_return co_await TransactAtReplica(call, std::move(operations));
   }
+  if (!call->BypassesPolicies(call->name())) COT_CO_TRY(node::KeepOffSqlKeys(operations));
   co_return co_await TransactOnRanges(call, std::move(operations));
 }
 

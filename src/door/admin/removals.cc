@@ -10,6 +10,7 @@
 #include "door/admin/cluster_json.h"
 #include "door/admin/key_operations.h"
 #include "node/route/range_keyspace.h"
+#include "service/commit/operations.h"
 
 namespace coterie::door::admin {
 namespace {
@@ -44,6 +45,7 @@ AsyncResponse RemoveKeys(Call* call) {
   }
   COT_CO_ASSIGN(node::Ranges* const ranges, call->ranges());
   COT_CO_ASSIGN(const access::Range keys, KeysToRemove(call->request.body));
+  if (!call->BypassesPolicies(call->name())) COT_CO_TRY(node::CheckNotSqlKey(keys.begin));
   const Instant enough = call->Now() + (call->deadline - call->Now()) / 2;
   std::size_t removed = 0;
   node::RemovedPart part{.next = keys.begin};

@@ -41,8 +41,7 @@ runtime::Task<void> MeasureKeyspaces(const Call* call, SizesByName* sizes) {
   std::size_t visited = 0;
   for (const auto& [name, keyspace] : map->keyspaces) {
     const access::Rights* const rights = call->rights();
-    if (rights != nullptr && !rights->administers() &&
-        !access::MayFollowChanges(rights->in_sql(), name))
+    if (rights != nullptr && !rights->administers() && !access::MayFollowChanges(*rights, name))
       continue;
     StoredBytes sum = 0;
     for (const placement::Shard& shard : keyspace.shards) {

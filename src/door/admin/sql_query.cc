@@ -61,10 +61,7 @@ runtime::Task<sql::SqlStatus> RunSqlText(const Call* call, sql::Server* server,
   sql::SessionStart start{.user = call->user ? call->user->user : "postgres",
                           .database = call->name(),
                           .client_address = call->request.client,
-                          .rights = [call] {
-                            const access::Rights* const rights = call->rights();
-                            return rights == nullptr ? nullptr : &rights->in_sql();
-                          }};
+                          .rights = [call] { return call->rights(); }};
   COT_CO_ASSIGN(const auto session, co_await server->Connect(std::move(start)));
   COT_CO_ASSIGN(const auto statements, co_await session->Split(call->request.body));
   for (const std::string& statement : statements)

@@ -15,7 +15,6 @@
 #include "door/admin/logins.h"
 #include "door/admin/table_grants.h"
 #include "node/access/access_key.h"
-#include "node/access/row_security.h"
 #include "node/control/operator_control.h"
 #include "node/control/removed_accounts.h"
 #include "node/control/users_codec.h"
@@ -303,14 +302,11 @@ AsyncResponse RestoreUsers(Call* call, Texts texts, bool check) {
   if (ends_tokens) COT_CO_TRY(co_await EndEarlierTokens(call, Get(texts, "removals")));
   std::vector<std::string> with_keys;
   const auto restore = [&](Users& users) -> Status {
-    // A restored database may be marked already, which must not keep out its owner and privileges.
-    const std::vector<std::string> marked = node::TakeRowSecurityMarks(users);
     std::set<std::string> databases = options.keyspaces;
     if (!options.replace)
       std::erase_if(databases, [&](const auto& name) { return users.databases.contains(name); });
     COT_ASSIGN(done, access::Restore(users, from, secret, options));
     for (const std::string& database : databases) RestoreConnectGrants(from, database, users);
-    for (const std::string& keyspace : marked) node::SetRowSecurityMark(users, keyspace);
     if (keeps_keys) with_keys = node::ImportAccessKeys(from, done.with_saved_keys, users);
     return Ok();
   };

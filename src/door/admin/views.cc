@@ -133,8 +133,10 @@ Task<json::Object> ViewJson(Call* call, const node::ViewState* view, std::string
                         {"behind", lag ? json::Value(lag->count) : json::Value()}};
     if (lag) source.Add("unit", lag->unit);
     // The failure quotes a row of the sources, which a reader of the view may have no right to.
-    const bool quotes = std::ranges::all_of(
-        definition.from(), [call](const std::string& from) { return call->MayQuote(from); });
+    const bool of_table = definition.rows() == view::Definition::TABLE;
+    const bool quotes = std::ranges::all_of(definition.from(), [&](const std::string& from) {
+      return call->MayQuote(from) && (!of_table || call->BypassesPolicies(from));
+    });
     const std::string failure = one.failed() == 0 || quotes
                                     ? one.failure()
                                     : "(needs read permission on the view's sources)";

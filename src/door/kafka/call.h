@@ -76,6 +76,8 @@ struct Call {
 
   /// Whether a grant or an ACL gives the client that permission on the resource of that name.
   bool May(acl::Permission needed, std::string_view name) const;
+  /// As access::Rights::BypassesPolicies; true without authentication.
+  bool BypassesPolicies(std::string_view keyspace) const;
   /// Whether a request may be about that group at all.
   KafkaError CheckGroup(std::string_view group, acl::Permission needed = acl::kReadGroup) const;
   /// Whether it may manage the cluster's users.

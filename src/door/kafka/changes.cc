@@ -262,6 +262,9 @@ Task<Result<ChangeTopics::SharedRead>> ChangeTopics::FetchChanges(const Call* ca
     must_advance = must_advance || !page->changes().empty();  // they may all be hidden
     const files::Caller caller = call->FileCaller();
     COT_CO_ASSIGN(*page, co_await files::VisibleEvents(files_, &caller, std::move(*page)));
+  } else if (!call->BypassesPolicies(keyspace)) {
+    COT_CO_ASSIGN(*page,
+                  co_await feed_guard_.Check(&world_, &directory_, keyspace, std::move(*page)));
   }
   Batches batches;
   for (const feed::Change& change : page->changes()) batches.Add(keyspace, change);

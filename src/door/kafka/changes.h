@@ -13,6 +13,7 @@
 #include "node/kind/streams.h"
 #include "node/route/directory.h"
 #include "runtime/world.h"
+#include "sql/follow/feed_guard.h"
 
 namespace coterie::files {
 class Service;
@@ -124,6 +125,7 @@ class ChangeTopics final : public node::Streams {
   /// Until when an offset of a keyspace is refused without a read. Clients repeat the fetch, and
   /// each read would skip millions of changes.
   std::map<std::pair<ShardId, std::int64_t>, Instant> refused_until_;
+  sql::FeedGuard feed_guard_;
 };
 
 }  // namespace coterie::door::kafka

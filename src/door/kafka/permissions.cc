@@ -82,6 +82,12 @@ bool Call::May(acl::Permission needed, std::string_view name) const {
          acl::Allows(*rights, needed, name);
 }
 
+bool Call::BypassesPolicies(std::string_view keyspace) const {
+  if (!IsAsked(*this)) return true;
+  const access::Rights* const rights = RightsOf(*this);
+  return rights != nullptr && rights->BypassesPolicies(keyspace);
+}
+
 KafkaError Call::CheckGroup(std::string_view group, acl::Permission needed) const {
   if (group.empty() || group.front() == kOwnRows) return KafkaError::kInvalidGroupId;
   return May(needed, group) ? KafkaError::kNone : KafkaError::kGroupAuthorizationFailed;

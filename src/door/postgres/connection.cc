@@ -321,7 +321,7 @@ const access::Rights* Connection::RightsNow() const {
   node::AccessControl* const access = door_.access;
   if (access == nullptr || !access->on()) return nullptr;
   const access::Rights* const rights = identity_ ? access->RightsOf(*identity_) : nullptr;
-  return rights == nullptr ? &kNone : &rights->in_sql();
+  return rights == nullptr ? &kNone : rights;
 }
 
 bool Connection::IsWelcome() const {

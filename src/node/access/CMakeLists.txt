@@ -1,3 +1,3 @@
-coterie_library(coterie_node_access SOURCES access_control.cc access_key.cc logins.cc oidc_logins.cc oidc_provider.cc row_security.cc redis_keyspaces.cc token_dates.cc user_limits.cc
+coterie_library(coterie_node_access SOURCES access_control.cc access_key.cc logins.cc oidc_logins.cc oidc_provider.cc redis_keyspaces.cc token_dates.cc user_limits.cc
   DEPS coterie_access coterie_node_control coterie_net coterie_security coterie_runtime)
 coterie_test(node_access_test SOURCES oidc_logins_test.cc user_limits_test.cc DEPS coterie_node_access coterie_door_common coterie_json coterie_runtime_sim)

@@ -13,7 +13,6 @@
 #include "node/access/in_flight.h"
 #include "node/access/oidc_logins.h"
 #include "node/access/redis_keyspaces.h"
-#include "node/access/row_security.h"
 #include "resilience/backoff.h"
 #include "security/scram.h"
 
@@ -286,10 +285,8 @@ const Rights* AccessControl::RightsOf(const Identity& identity) {
   const User* const user = Find(identity);
   if (user == nullptr) return nullptr;
   auto found = rights_.find(identity.user);
-  if (found == rights_.end()) {
+  if (found == rights_.end())
     found = rights_.emplace(identity.user, Rights(*users_, *user, redis_keyspaces_)).first;
-    CloseMarkedDatabases(*users_, *user, &found->second);
-  }
   return &found->second;
 }
 

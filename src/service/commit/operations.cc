@@ -222,6 +222,23 @@ Result<std::vector<RangeOperation>> ParseOperations(std::string_view body) {
   return operations;
 }
 
+Status CheckNotSqlKey(std::string_view key) {
+  if (key >= kAfterSqlKeys) return Ok();
+  return Fail(ErrorCode::kPermissionDenied,
+              "Keys that begin with the byte 01 are SQL's. They need BYPASSRLS or admin permission "
+              "on the keyspace, and no saga or distributed transaction can use them.");
+}
+
+Status KeepOffSqlKeys(std::vector<RangeOperation>& operations) {
+  for (RangeOperation& operation : operations) {
+    const bool reaches_others = operation.end.empty() || operation.end > kAfterSqlKeys;
+    if (operation.kind == OperationKind::kScan && operation.key == kFirstKey && reaches_others)
+      operation.key = kAfterSqlKeys;
+    COT_TRY(CheckNotSqlKey(operation.key));
+  }
+  return Ok();
+}
+
 Result<std::uint64_t> ParseAtMs(std::string_view body) {
   simdjson::dom::parser parser;
   simdjson::dom::object members;
@@ -255,7 +272,9 @@ runtime::Task<Status> RunOperations(RangeTransaction* transaction,
 
 runtime::Task<Result<std::string>> RunStoredOperations(RangeTransaction* transaction,
                                                        std::string body) {
-  COT_CO_ASSIGN(const auto operations, ParseOperations(body));
+  COT_CO_ASSIGN(auto operations, ParseOperations(body));
+  // A saga takes keys from its input, and does not know who has started it.
+  COT_CO_TRY(KeepOffSqlKeys(operations));
   RangeResults results;
   COT_CO_TRY(co_await RunOperations(transaction, &operations, &results));
   co_return results.list.text();

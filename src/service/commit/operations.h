@@ -39,6 +39,13 @@ struct RangeOperation {
 /// Those of {"operations":[...]}. Errors: kInvalidArgument, naming the member; kTooManyOperations.
 Result<std::vector<RangeOperation>> ParseOperations(std::string_view body);
 
+/// The first key behind those of SQL, which begin with the byte 01.
+inline constexpr std::string_view kAfterSqlKeys = "\2";
+/// For a client that row-level security or SQL's privileges can limit. Error: kPermissionDenied.
+Status CheckNotSqlKey(std::string_view key);
+/// CheckNotSqlKey for each operation. A scan from the first key on begins behind SQL's instead.
+Status KeepOffSqlKeys(std::vector<RangeOperation>& operations);
+
 /// "at_ms" beside them: they only read, as it was then; 0: it is not there. Error kInvalidArgument.
 Result<std::uint64_t> ParseAtMs(std::string_view body);
 
@@ -63,7 +70,8 @@ runtime::Task<Status> RunOperations(RangeTransaction* transaction,
                                     RangeResults* results);
 
 /// Parses and runs the operations that a saga's step or a distributed transaction has stored, and
-/// returns their results as a JSON array. Errors: as ParseOperations and RunOperations.
+/// returns their results as a JSON array. Errors: as ParseOperations, KeepOffSqlKeys and
+/// RunOperations.
 runtime::Task<Result<std::string>> RunStoredOperations(RangeTransaction* transaction,
                                                        std::string body);
 

@@ -34,6 +34,7 @@ constexpr const char* kFeedBlockedText = "A prepared or committing transaction i
 
 /// The cluster's: what became of transactions and sagas.
 bool IsOwn(std::string_view key) { return key.starts_with('\0'); }
+constexpr const char* kAfterOwnKeys = "\1";
 
 std::uint64_t TimeOf(std::uint64_t ms) { return clock::MakeHybridTime(ms, 0).value; }
 
@@ -201,6 +202,8 @@ Task<Result<feed::Page>> RangeFeed::Scan() {
   }
   COT_CO_ASSIGN(const auto reader,
                 ranges->Begin(keyspace_, {.as_of = at}, world_.Now() + kPatience));
+  // A position quotes a key, and those of a view's state have values of its sources.
+  if (!options_.internal && *position_.scan < kAfterOwnKeys) position_.scan = kAfterOwnKeys;
   const std::optional<ScanPart> rest = SelectedFrom(position_, *position_.scan);
   Result<ScanPage> scanned = ScanPage();
   if (rest) scanned = co_await reader->ScanSome(*rest);
@@ -212,7 +215,6 @@ Task<Result<feed::Page>> RangeFeed::Scan() {
   page.set_from(ToText(position_));
   for (txn::Item& item : items.items) {
     position_.scan = item.key() + '\0';
-    if (!options_.internal && IsOwn(item.key())) continue;
     feed::Change& change = *page.add_changes();
     change.set_at(at.value);
     change.set_time_ms(clock::PhysicalMs(at));

@@ -116,6 +116,7 @@ Task<Result<feed::Page>> RowFeed::Next(std::size_t bytes, Instant until) {
   feed::Page page;
   std::size_t taken = 0;
   for (int counted = 0;;) {
+    if (!secured_.empty()) page.set_row_security(true);
     for (; counted < page.changes_size(); ++counted) taken += page.changes(counted).ByteSizeLong();
     const bool waits = filling_ || left_.empty() || TableOfLarge(left_.front()) != nullptr;
     if (counted > 0 && (waits || taken >= bytes)) break;
@@ -147,6 +148,7 @@ Task<Result<feed::Page>> RowFeed::Next(std::size_t bytes, Instant until) {
     if (nothing && !outbox_.empty()) page.add_changes()->set_position(position_);
     if (nothing && world_.Now() >= until) break;
   }
+  if (!secured_.empty()) page.set_row_security(true);
   const bool whole = left_.empty() && !filling_;
   page.set_next(filling_ ? position_ + kWithin + Hex(filling_->from)
                 : whole  ? last_.next()
@@ -201,6 +203,7 @@ void RowFeed::Enter(const catalog::Entry& entry) {
   if (entry.has_schema()) schemas_[entry.schema().oid()] = entry.schema().name();
   if (entry.has_domain()) types_->Put(entry.domain());
   if (entry.has_relation()) types_->Put(entry.relation());
+  if (entry.relation().row_security()) secured_.insert(entry.relation().oid());
   if (!entry.has_relation() || entry.relation().kind() != "r") return;
   const auto table = std::make_shared<Table>(entry.relation());
   tables_[table->oid()] = table;
@@ -335,6 +338,7 @@ void RowFeed::TakeEntry(const feed::Change& change, feed::Page& page) {
     tables_.erase(NumberIn(change.key()));
     types_->Remove(NumberIn(change.key()));
   }
+  secured_.erase(NumberIn(change.key()));
   Enter(entry);
   if (!anew || !fills_) return;
   if (!ReportsRowsOf(tables_.at(entry.relation().oid()), /*existing=*/false)) return;

@@ -5,6 +5,7 @@
 #include <map>
 #include <memory>
 #include <optional>
+#include <set>
 #include <string>
 #include <vector>
 
@@ -94,6 +95,7 @@ class RowFeed final : public node::Feed {
   bool reports_new_names_ = false;
   std::map<Oid, TablePtr> tables_;
   std::map<std::uint32_t, TablePtr> by_storage_;
+  std::set<Oid> secured_;  // the tables with row-level security
   std::map<Oid, std::string> schemas_;
   const std::shared_ptr<Catalog> types_ = std::make_shared<Catalog>();  // names composites' fields
   std::deque<feed::Change> left_;                                       // of a page that came last

@@ -3,7 +3,6 @@
 #include <utility>
 #include <vector>
 
-#include "node/access/row_security.h"
 #include "node/kind/key_commands.h"
 #include "sql/run/execution.h"
 #include "sql/run/session_functions.h"
@@ -91,13 +90,6 @@ Task<SqlResult<Datum>> CallRedis(Row arguments, Execution* x) {
   }
   COT_CO_ASSIGN(node::RangeTransaction* const transaction, co_await x->work.Lend());
   command.rights = CurrentRights(session);
-  std::optional<access::Rights> outside_sql;
-  if (command.rights != nullptr &&
-      !CurrentActor(session)->Has(access::SqlRole::kBypassRowSecurity) &&
-      node::HasRowSecurityMark(VisibleUsers(session), session.start.database)) {
-    outside_sql.emplace(*command.rights).CloseSqlKeys(session.start.database);
-    command.rights = &*outside_sql;
-  }
   const auto answer = co_await commands->RunIn(transaction, std::move(command));
   if (answer && *answer) COT_CO_TRY(CheckText(**answer));
   if (answer) co_return *answer ? Datum::Text(**answer) : Datum();

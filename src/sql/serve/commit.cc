@@ -13,7 +13,6 @@
 #include "sql/run/constraints/deferred_keys.h"
 #include "sql/serve/cursors.h"
 #include "sql/serve/roles.h"
-#include "sql/serve/row_security_marks.h"
 #include "sql/serve/sql_session.h"
 #include "sql/state/activity/transaction_ids.h"
 #include "sql/state/advisory_locks.h"
@@ -222,7 +221,6 @@ Task<SqlStatus> SqlSession::RunBeforeCommit() {
     COT_CO_ASSIGN(more, co_await HoldDeclaredCursors(&state_));
   }
   if (state_.catalog_changed) COT_CO_TRY(CheckRewritesOfPublishedTables(state_, *work_));
-  if (state_.catalog_changed) COT_CO_TRY(co_await MarkRowSecurityBeforeCommit(&state_));
   if (state_.temporary.empty()) co_return SqlStatus();
   co_return co_await SettleTemporary(work_.get());
 }

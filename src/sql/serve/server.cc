@@ -53,14 +53,6 @@ Server::Server(runtime::World& world, const node::Directory& directory, node::Co
     : world_(world), directory_(directory), control_(control), peers_(peers), access_(access) {
   ServeActivity();
   if (peers == nullptr) return;
-  if (access != nullptr) {
-    marker_.emplace(RowSecurityMarker::Surroundings{
-        .world = &world,
-        .directory = &directory,
-        .control = &control,
-        .access = access,
-        .catalog_of = [this](std::string name) { return LatestCatalogOf(std::move(name)); }});
-  }
   peers->OnCall(node::Method::kStatistics, [this](NodeId, std::string message, Instant) {
     ReloadStatistics(message);
     TellSiblings([message](Server& other) { other.ReloadStatistics(message); });

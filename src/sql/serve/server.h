@@ -13,7 +13,6 @@
 #include "runtime/world.h"
 #include "sql/serve/database_keyspaces.h"
 #include "sql/serve/notifier.h"
-#include "sql/serve/row_security_marks.h"
 #include "sql/serve/shared_trees.h"
 #include "sql/session.h"
 #include "sql/state/activity/monitor.h"
@@ -155,7 +154,6 @@ class Server {
   std::set<NodeId> silent_nodes_;  // that get no updates of table locks
   // Last: they use the databases.
   std::optional<Notifier> notifier_;
-  std::optional<RowSecurityMarker> marker_;
   runtime::Scope watching_;
   runtime::Scope announcing_;
   runtime::Scope probing_;
