@@ -63,9 +63,10 @@ std::optional<std::string> Folding::JsonOf(const FoldedRow& row) const {
   const TextStyle& style = query_.call().style;
   if (row.values && !*row.values) return std::nullopt;
   if (row.values) return ObjectOf(select_.columns, **row.values, style);
-  const SqlError& error = row.values.error();
-  return ObjectOf({{.name = "error", .type = type_oid::kText}},
-                  {Datum(fmt::format("{} {}", error.state, error.message))}, style);
+  // The error's message can quote a value of the sources that the view does not show.
+  const std::string error =
+      fmt::format("{} the SELECT fails for this group", row.values.error().state);
+  return ObjectOf({{.name = "error", .type = type_oid::kText}}, {Datum(error)}, style);
 }
 
 Folding::Folding(ViewQuery& query, bool grows, const Extents& known)
