@@ -31,6 +31,12 @@ def statements_that_need_the_upgrade_warn(demo):
         expect(one, ("SELECT tableowner FROM pg_tables WHERE tablename = 't'", [("postgres",)]))
 
 
+def writers_use_sequences(demo):
+    with session(demo) as one:
+        expect(one, "CREATE USER clerk; CREATE TABLE bill (id serial); CREATE TABLE slip (id serial); CREATE SEQUENCE loose",
+               "GRANT INSERT ON bill, slip TO clerk", "SET ROLE clerk", ("SELECT nextval('bill_id_seq')", [(1,)]))
+
+
 def table_grants_are_listed_as_before(demo):
     grant = "CREATE USER {0}; GRANT SELECT, INSERT ON pay TO {0}; GRANT USAGE ON SEQUENCE ticket TO {0}"
     with session(demo) as one:
@@ -47,6 +53,16 @@ def table_grants_are_listed_as_before(demo):
         claim(not any("privileges" in each for each in grants_of(demo, "late")), "revoked privileges are not listed")
 
 
+def only_earlier_writers_keep_their_sequences(demo):
+    with session(demo) as one:
+        expect(one, "CREATE USER temp; CREATE TABLE memo (id int); GRANT INSERT ON memo, bill TO temp",
+               "ALTER SEQUENCE slip_id_seq OWNED BY memo.id; ALTER SEQUENCE loose OWNED BY memo.id",
+               "SET ROLE temp", *((f"SELECT nextval('{name}')", "42501") for name in ("bill_id_seq", "slip_id_seq", "loose")),
+               "SET ROLE clerk", ("SELECT nextval('bill_id_seq') > 1, nextval('slip_id_seq')", [(True, 1)]),
+               "RESET ROLE; REVOKE USAGE ON SEQUENCE bill_id_seq FROM clerk; SET ROLE clerk", ("SELECT nextval('bill_id_seq')", "42501"))
+
+
 if __name__ == "__main__":
-    main(statements_that_need_the_upgrade_warn, table_grants_are_listed_as_before,
+    main(statements_that_need_the_upgrade_warn, writers_use_sequences, table_grants_are_listed_as_before,
+         only_earlier_writers_keep_their_sequences,
          cluster=SqlCluster(nodes=1, environment={"COTERIE_HOLD_VERSION": "10"}))

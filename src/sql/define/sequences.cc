@@ -9,6 +9,7 @@
 #include "sql/catalog/definitions.h"
 #include "sql/catalog/layout.h"
 #include "sql/define/definer.h"
+#include "sql/define/security/grant_clause.h"
 #include "sql/define/tables/table_placement.h"
 #include "sql/state/sequences.h"
 #include "sql/types/texts.h"
@@ -193,6 +194,11 @@ Task<SqlStatus> Definer::ChangeSequence(TablePtr old, Nodes options) {
   Relation changed = old->stored;
   std::optional<std::int64_t> restart;
   COT_CO_TRY(ReadOptions(options, /*fresh=*/false, &changed, &restart));
+  // Otherwise the writers of its new table would gain USAGE, and those of the old one lose it.
+  if (changed.sequence().owner_table() != old->stored.sequence().owner_table() &&
+      !changed.security().exact() && HasExactGrants(session_)) {
+    *changed.mutable_security() = WithExplicitUsage(session_, *catalog_, *old);
+  }
   session_.drawn.erase(changed.oid());
   // Where it was stays: transactions that are under way draw on from there.
   if (restart) co_return co_await Restart(std::move(changed), restart);

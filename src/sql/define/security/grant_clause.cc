@@ -5,6 +5,7 @@
 
 #include <bit>
 
+#include "access/public_role.h"
 #include "sql/define/security/access_changes.h"
 #include "sql/state/key_grants.h"
 #include "sql/state/object_rights.h"
@@ -178,6 +179,27 @@ SqlStatus CheckRevokeHasEffect(const SessionState& session, const GrantClause& c
     }
   }
   return {};
+}
+
+catalog::Security WithExplicitUsage(const SessionState& session, const Catalog& catalog,
+                                    const Table& sequence) {
+  catalog::Security security = sequence.stored.security();
+  catalog::Acl implied = ImpliedUsageOf(catalog, sequence);
+  if (const TablePtr table = catalog.Find(sequence.stored.sequence().owner_table())) {
+    for (const access::Principal& one : AllPrincipals(VisibleUsers(session))) {
+      const Privileges by_keys = PrivilegesIn(one.grants(), session.start.database, *table);
+      if ((by_keys & (privilege::kInsert | privilege::kUpdate)) == 0) continue;
+      catalog::AclItem& item = *implied.add_items();
+      item.set_grantee(one.name == access::kPublicRole ? kPublicRoleId : one.id());
+      item.set_grantor(OwnerOf(security));
+      item.set_privileges(privilege::kUsage);
+    }
+  }
+  if (!implied.items().empty()) security = Explicit(security, AclKind::kSequence);
+  for (const catalog::AclItem& item : implied.items()) MergeAclItem(item, security.mutable_acl());
+  security.set_owner(OwnerOf(security));
+  security.set_exact(true);
+  return security;
 }
 
 bool IgnoreGrantWithoutAcl(const PgQuery__GrantStmt& statement, SessionState& session) {

@@ -288,20 +288,7 @@ class Granter {
     const TablePtr table = definer_.current().Find(sequence.stored.sequence().owner_table());
     if (table == nullptr || sequence.stored.security().exact()) return {};
     catalog::Relation relation = sequence.stored;
-    catalog::Security& security = *relation.mutable_security();
-    catalog::Acl implied = ImpliedUsageOf(definer_.current(), sequence);
-    for (const access::Principal& one : AllPrincipals(VisibleUsers(session_))) {
-      const Privileges by_keys = PrivilegesIn(one.grants(), session_.start.database, *table);
-      if ((by_keys & (privilege::kInsert | privilege::kUpdate)) == 0) continue;
-      catalog::AclItem& item = *implied.add_items();
-      item.set_grantee(one.name == access::kPublicRole ? kPublicRoleId : one.id());
-      item.set_grantor(OwnerOf(security));
-      item.set_privileges(privilege::kUsage);
-    }
-    if (!implied.items().empty()) security = Explicit(security, AclKind::kSequence);
-    for (const catalog::AclItem& item : implied.items()) MergeAclItem(item, security.mutable_acl());
-    security.set_owner(OwnerOf(security));
-    security.set_exact(true);
+    *relation.mutable_security() = WithExplicitUsage(session_, definer_.current(), sequence);
     return definer_.Save(std::move(relation));
   }
 
