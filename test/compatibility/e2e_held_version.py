@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""A cluster that is held at format version 11 gets no topic setting, SQL database or user record that its older nodes could not read."""
+"""A cluster that is held at an earlier format version gets no topic setting, SQL database or user record that its older nodes could not read."""
 
 import tempfile
 from pathlib import Path
@@ -7,7 +7,7 @@ from pathlib import Path
 from demo_cluster import DemoCluster, claim, does, main, wait_for
 from protocols.kafka.e2e_topic_admin import equal
 from protocols.kafka.kafka_wire import TOPIC, Broker
-from protocols.postgres.e2e_sql_sessions import expect, session
+from protocols.postgres.e2e_sql_sessions import expect, refusal, session
 from support.procedures import NEWEST_VERSION, active_versions, archiving, wait_until_archived
 
 HELD = {"COTERIE_HOLD_VERSION": "11", "COTERIE_REACTORS": "1"}
@@ -80,5 +80,19 @@ def newer_databases_and_users_are_not_restored():
                     expect(restored, ("SELECT f(), id FROM item", [(1, 1)]))
 
 
+def public_connect_waits_for_version_13():
+    with DemoCluster(nodes=1, environment=HELD | {"COTERIE_HOLD_VERSION": "12"}) as demo:
+        await_version(demo, 12)
+        with session(demo) as admin:
+            expect(admin, "CREATE USER root PASSWORD 'root'", "CREATE USER early PASSWORD 'early'", "CREATE DATABASE held")
+            finalize(demo)
+            expect(admin, "CREATE USER late PASSWORD 'late'", "CREATE DATABASE final")
+        does(demo, "auth", "enable")
+        wait_for("a password is needed", lambda: refusal(demo, user="late", password="wrong"))
+        admitted = {(user, database) for user in ("early", "late") for database in ("postgres", "held", "final")
+                    if not refusal(demo, user=user, password=user, dbname=database)}
+        equal(admitted, {("late", "postgres"), ("late", "final")}, "only the role and the database of version 13 are marked")
+
+
 if __name__ == "__main__":
-    main(topics_have_only_the_settings_of_version_11, newer_databases_and_users_are_not_restored)
+    main(topics_have_only_the_settings_of_version_11, newer_databases_and_users_are_not_restored, public_connect_waits_for_version_13)
