@@ -139,7 +139,7 @@ Task<json::Object> ViewJson(Call* call, const node::ViewState* view, std::string
     });
     const std::string failure = one.failed() == 0 || quotes
                                     ? one.failure()
-                                    : "(needs read permission on the view's sources)";
+                                    : "(needs permission to read all rows of the view's sources)";
     sources.Add(source.Add({{"changes", one.changes()},
                             {"failed", one.failed()},
                             {"failure", json::OrNull(failure)}}));
