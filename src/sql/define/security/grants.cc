@@ -5,7 +5,6 @@
 #include <map>
 #include <utility>
 
-#include "access/public_role.h"
 #include "sql/catalog/extension_members.h"
 #include "sql/define/clauses.h"
 #include "sql/define/definer.h"
