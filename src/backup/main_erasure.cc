@@ -5,6 +5,7 @@
 #include <cstdio>
 #include <utility>
 
+#include "backup/restore_numbers.h"
 #include "backup/restore_target.h"
 #include "backup/staged_keyspace.h"
 #include "keyspace/redis_database.h"
@@ -79,6 +80,7 @@ Status MainErasure::KeepCopy(const BackedUpKeyspace& held) const {
   StagedKeyspace staged(spec, copy_, name);
   COT_TRY(staged.Create(std::move(promise), nullptr));
   COT_ASSIGN(const Json target, DeclaredKeyspace(spec.cluster, staged.name()));
+  COT_TRY(KeepClosedToRedisPatterns(spec.cluster, held, target));
 
   BlockSender sender(copy_, target, staged.name());
   const std::string query = fmt::format("revision={}{}", revision, fence_);

@@ -306,7 +306,7 @@ class KeyspaceRestore {
   /// The data is back in any case, and the report names a number that is wrong.
   void RestoreNumberInPlace() const {
     const RedisNumber number = ChooseNumber().value_or(RedisNumber());
-    std::ignore = SetRedisNumber(spec_.cluster, name_, number);
+    std::ignore = SetRedisNumber(spec_.cluster, from_, name_, number);
     ReportRedisNumber(spec_.cluster, from_, name_, number);
   }
 
@@ -332,6 +332,7 @@ class KeyspaceRestore {
     if (confined_to_) COT_TRY(ConfineRestoredBytes(spec_, filled, "", *confined_to_));
     if (empty) COT_TRY(spec_.pause.Add(filled));
     COT_ASSIGN(const Json declared, DeclaredKeyspace(spec_.cluster, filled));
+    COT_TRY(KeepClosedToRedisPatterns(spec_.cluster, from, declared));
     BackupCopy writing = copy_, reading = copy_;
     writing.bytes_per_second = spec_.bytes_per_second;
     writing.progress = KeepPaused(spec_.pause, filled, name_, "Restoring");

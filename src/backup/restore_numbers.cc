@@ -9,20 +9,39 @@
 #include "backup/restore_target.h"
 #include "client/keyspace_view.h"
 #include "keyspace/data_model.h"
-#include "keyspace/events.h"
 #include "keyspace/redis_database.h"
+#include "keyspace/redis_patterns.h"
+#include "keyspace/reserved_names.h"
 
 namespace coterie::cli {
 namespace {
 
-Status SetRedisDatabase(const ClusterChoice& cluster, const std::string& name,
-                        std::uint32_t number) {
-  Json body = Json::Object();
-  body.Set("redis_database", number == keyspace::kNoRedisDatabase ? Json() : Json(number));
+constexpr const char* kClosingQuery = "redis_patterns=0";
+
+/// Nodes before version 13 ignore the query.
+Status AlterForRestore(const ClusterChoice& cluster, const std::string& name, const Json& body,
+                       bool closes) {
   COT_TRY(AskCluster(cluster,
-                     {.method = "POST", .path = "/keyspaces/" + name, .body = body.ToText()},
+                     {.method = "POST",
+                      .path = "/keyspaces/" + name,
+                      .query = closes ? kClosingQuery : "",
+                      .body = body.ToText()},
                      kChangePatience));
   return Ok();
+}
+
+Status SetRedisDatabase(const ClusterChoice& cluster, const std::string& name, std::uint32_t number,
+                        bool closes) {
+  Json body = Json::Object();
+  body.Set("redis_database", number == keyspace::kNoRedisDatabase ? Json() : Json(number));
+  return AlterForRestore(cluster, name, body, closes);
+}
+
+/// A backup from before version 13 does not say, and may be that of a copy of `main`.
+bool WasClosedToRedisPatterns(const BackedUpKeyspace& from) {
+  const Result<keyspace::Promise> promise = PromiseFromJson(from.declared);
+  if (promise && !keyspace::HasEtcdModel(*promise)) return false;
+  return !from.declared["redis_patterns"].Bool() && !keyspace::IsDefaultRedisName(from.name);
 }
 
 /// Whether `owner` has its number only because a client came before the restore.
@@ -57,9 +76,9 @@ Result<RedisNumber> ChooseRedisNumber(const RestoreSpec& spec, const BackupCopy&
                                       const std::string& name, const Json* there) {
   const std::uint32_t had = RedisDatabaseOf(from.declared);
   if (name != from.name) {
-    // With a number, a copy would be open to Redis's key patterns even if its source was not.
-    const bool was_closed = had == keyspace::kNoRedisDatabase || from.name == "main" ||
-                            from.name == keyspace::kEventKeys;
+    // Redis clients have no use for a copy of another protocol's data.
+    const bool was_closed =
+        had == keyspace::kNoRedisDatabase || keyspace::IsNonRedisName(from.name);
     return was_closed && there == nullptr ? RedisNumber{.number = keyspace::kNoRedisDatabase}
                                           : RedisNumber();
   }
@@ -85,12 +104,24 @@ Result<RedisNumber> ChooseRedisNumber(const RestoreSpec& spec, const BackupCopy&
   return RedisNumber{.number = number};
 }
 
-Status SetRedisNumber(const ClusterChoice& cluster, const std::string& name,
-                      const RedisNumber& chosen) {
+Status SetRedisNumber(const ClusterChoice& cluster, const BackedUpKeyspace& from,
+                      const std::string& name, const RedisNumber& chosen) {
   if (!chosen.number) return Ok();
-  if (!chosen.taken_from.empty())
-    COT_TRY(SetRedisDatabase(cluster, chosen.taken_from, keyspace::kNoRedisDatabase));
-  return SetRedisDatabase(cluster, name, *chosen.number);
+  if (!chosen.taken_from.empty()) {
+    COT_TRY(
+        SetRedisDatabase(cluster, chosen.taken_from, keyspace::kNoRedisDatabase, /*closes=*/false));
+  }
+  return SetRedisDatabase(cluster, name, *chosen.number,
+                          name != "main" && WasClosedToRedisPatterns(from));
+}
+
+Status KeepClosedToRedisPatterns(const ClusterChoice& cluster, const BackedUpKeyspace& from,
+                                 const Json& target) {
+  const std::string& name = target["name"].Text();
+  // Without that member, it has another data model, or gets the mark when version 13 is activated.
+  if (target["redis_patterns"].IsNull() || name == "main" || !WasClosedToRedisPatterns(from))
+    return Ok();
+  return AlterForRestore(cluster, name, Json::Object(), /*closes=*/true);
 }
 
 void ReportRedisNumber(const ClusterChoice& cluster, const BackedUpKeyspace& from,

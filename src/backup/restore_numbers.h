@@ -28,8 +28,13 @@ Result<std::uint32_t> FreeRedisNumber(const ClusterChoice& cluster, const Backup
                                       const BackedUpKeyspace& from);
 
 /// For a keyspace that was filled in place.
-Status SetRedisNumber(const ClusterChoice& cluster, const std::string& name,
-                      const RedisNumber& chosen);
+Status SetRedisNumber(const ClusterChoice& cluster, const BackedUpKeyspace& from,
+                      const std::string& name, const RedisNumber& chosen);
+
+/// Closes `target`, which is about to get the keys of `from`, to Redis's key patterns, unless they
+/// are known to have covered `from`.
+Status KeepClosedToRedisPatterns(const ClusterChoice& cluster, const BackedUpKeyspace& from,
+                                 const Json& target);
 
 /// Tells the operator of a keyspace that has lost its number, or did not get it back.
 void ReportRedisNumber(const ClusterChoice& cluster, const BackedUpKeyspace& from,

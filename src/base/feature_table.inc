@@ -186,3 +186,4 @@ COT_FEATURE(kErasableEventKeys, 13)  // a backup erases shredded event keys from
 COT_FEATURE(kWorldReadableBuckets, 13)  // every node clears Bucket.world_readable
 COT_FEATURE(kNewUserNames, 13)  // users record that they got their names from this version on
 COT_FEATURE(kSqlPublicConnect, 13)  // roles and databases are marked for PUBLIC's default CONNECT
+COT_FEATURE(kClosedToRedisPatterns, 13)  // keyspaces that may hold etcd's keys are marked

@@ -9,6 +9,7 @@
 #include "cql/roles.h"
 #include "cql/schema/options.h"
 #include "cql/view_read.h"
+#include "keyspace/reserved_names.h"
 #include "keyspace/tables.h"
 #include "placement/data_centers.h"
 
@@ -40,23 +41,13 @@ Response Changed(SchemaChange change) {
   return {.kind = Response::Kind::kSchemaChange, .change = std::move(change)};
 }
 
-/// Other protocols create these keyspaces when they are first used, and their grants go by name.
-bool IsOtherProtocolsKeyspace(std::string_view stored) {
-  constexpr std::string_view kNames[] = {"event-keys", "eventstore", "live-views", "sagas",
-                                         "streams"};
-  constexpr std::string_view kRedis = "redis";
-  const bool of_redis = stored.starts_with(kRedis) &&
-                        stored.find_first_not_of("0123456789", kRedis.size()) == stored.npos;
-  return of_redis || stored.starts_with("coterie-") || std::ranges::contains(kNames, stored);
-}
-
 /// A change of a table or of its indexes and views needs a permission on that table, and any other
 /// change within the keyspace one on all tables. `keyspace` null: it does not exist.
 CqlStatus AuthorizeDefinition(const Call& call, const Definition& definition,
                               const Keyspace* keyspace) {
   const bool creates = definition.action == Action::kCreate;
   if (creates && keyspace == nullptr && definition.object == Definition::Object::kKeyspace &&
-      IsOtherProtocolsKeyspace(StoredName(call.KeyspaceOf(definition.name))))
+      coterie::keyspace::IsReservedName(StoredName(call.KeyspaceOf(definition.name))))
     return call.Authorize(access::kAdmin, access::kEveryKeyspace, "");
   std::string_view table =
       definition.object == Definition::Object::kKeyspace ? std::string_view() : kAllTables;

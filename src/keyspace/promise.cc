@@ -311,6 +311,7 @@ Result<Promise> Complete(Promise promise) {
   COT_TRY(CheckDataCenters(promise));
   COT_ASSIGN(promise.placement, CompletePlacement(promise, promise.placement));
   const Traits& kind = TraitsOf(promise);
+  if (!HasEtcdModel(promise)) promise.closed_to_redis_patterns = false;
   if (promise.shards == 0) promise.shards = kind.shards_default;
   COT_TRY(CheckRanges(promise));
   if (kind.appointed && promise.ack == Ack::kQuorum) promise.ack = Ack::kSync;

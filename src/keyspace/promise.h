@@ -90,6 +90,9 @@ struct Promise {
   /// No user has chosen `replicas`, so it follows the cluster (node/control/default_replicas.h).
   bool default_replicas = false;
   Placement placement{};
+  /// It may hold etcd's keys, so Redis's key patterns do not cover it (HasEtcdModel). Needs
+  /// Feature::kClosedToRedisPatterns.
+  bool closed_to_redis_patterns = false;
   friend bool operator==(const Promise&, const Promise&) = default;
 };
 

@@ -14,6 +14,7 @@
 #include "access/users.h"
 #include "client/json.h"
 #include "keyspace/promise.h"
+#include "keyspace/redis_patterns.h"
 #include "security/base64.h"
 
 namespace coterie::cli {
@@ -144,6 +145,33 @@ std::optional<AccessFinding> CheckListedGrant(const ListedGrant& one, const Gran
 }
 
 }  // namespace
+
+std::vector<AccessFinding> FindDatabasesClosedToPatterns(const GrantSources& sources) {
+  const auto has_pattern = [](const Json& holder) {
+    return !ItemWith(holder["grants"], "keyspace", access::kEveryRedisDatabase).IsNull();
+  };
+  std::vector<AccessFinding> findings;
+  if (std::ranges::none_of(sources.users["users"].items(), has_pattern) &&
+      std::ranges::none_of(sources.users["roles"].items(), has_pattern))
+    return findings;
+  for (const Json& listed : sources.keyspaces["keyspaces"].items()) {
+    const std::string& name = listed["name"].Text();
+    const Json& covered = listed["redis_patterns"];
+    if (covered.IsNull() || covered.Bool() || listed["redis_database"].IsNull() ||
+        keyspace::IsNonRedisName(name))
+      continue;
+    const std::int64_t number = listed["redis_database"].Int();
+    findings.push_back(
+        {.found = fmt::format("Redis's key patterns do not cover database {}, because keyspace {} "
+                              "may hold etcd's keys",
+                              number, QuotedForShell(name)),
+         .hint = fmt::format("If it holds only Redis data, run `coterie keyspace alter {0} "
+                             "--redis-database {1}`. Otherwise run `coterie keyspace alter {0} "
+                             "--redis-database none`.",
+                             QuotedForShell(name), number)});
+  }
+  return findings;
+}
 
 std::vector<AccessFinding> FindWideGrants(const GrantSources& sources) {
   std::vector<AccessFinding> findings;

@@ -22,6 +22,8 @@ struct GrantSources {
   Json cql;
 };
 std::vector<AccessFinding> FindWideGrants(const GrantSources& sources);
+/// The Redis databases that the key patterns of the cluster's users do not cover.
+std::vector<AccessFinding> FindDatabasesClosedToPatterns(const GrantSources& sources);
 
 /// The queues with an encryption attribute that is not true. `streams` is the response of GET
 /// /streams.

@@ -220,10 +220,12 @@ void CheckAccess(std::vector<NodeView> nodes, Findings& findings) {
   };
   Json users = read("grants", "/users");
   if (!users["users"].items().empty() || !users["roles"].items().empty()) {
-    add("grants", FindWideGrants({.users = std::move(users),
-                                  .keyspaces = read("grants", "/keyspaces"),
-                                  .views = read("grants", "/views"),
-                                  .cql = read("grants", "/cql")}));
+    const GrantSources sources{.users = std::move(users),
+                               .keyspaces = read("grants", "/keyspaces"),
+                               .views = read("grants", "/views"),
+                               .cql = read("grants", "/cql")};
+    add("grants", FindWideGrants(sources));
+    add("grants", FindDatabasesClosedToPatterns(sources));
   }
   const bool all_encrypt = std::ranges::all_of(nodes, [](const NodeView& node) {
     const std::string& state = node.report->raw["encryption"]["state"].Text();

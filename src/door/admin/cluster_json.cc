@@ -5,12 +5,15 @@
 #include <algorithm>
 #include <chrono>
 
+#include "base/feature.h"
 #include "clock/dot.h"
 #include "clock/hybrid.h"
 #include "door/admin/lost_records.h"
 #include "door/admin/placement_json.h"
+#include "keyspace/data_model.h"
 #include "keyspace/explain.h"
 #include "keyspace/redis_database.h"
+#include "keyspace/redis_patterns.h"
 #include "placement/data_centers.h"
 #include "placement/hash_range.h"
 
@@ -171,6 +174,9 @@ json::Object KeyspaceJson(const ClusterMap& map, const Keyspace& keyspace, Borde
                    {"redis_database",
                     json::Value::Raw(keyspace::RedisDatabaseText(promise.redis_database, "null"))}};
   if (promise.default_replicas) out.Add("default_replicas", true);
+  if (keyspace::HasEtcdModel(promise) &&
+      HasFeature(map.active_version, Feature::kClosedToRedisPatterns))
+    out.Add("redis_patterns", keyspace::IsCoveredByRedisPatterns(promise));
   out.Merge(KeyspacePlacementsJson(map, keyspace, borders));
   if (placement::SplitsByHash(promise) && placement::HasSplit(keyspace.shards)) {
     out.Add("initial_shards", promise.shards);

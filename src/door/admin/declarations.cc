@@ -182,6 +182,12 @@ AsyncResponse AlterKeyspace(Call* call) {
   if (declared->promise.name != name) {
     co_return Fail(ErrorCode::kInvalidArgument, "A keyspace keeps its name.");
   }
+  // An operator who names a number says that the keyspace is a Redis database. A restore does not.
+  bool& closed = declared->promise.closed_to_redis_patterns;
+  if (declared->names_database && declared->promise.redis_database != keyspace::kNoRedisDatabase)
+    closed = false;
+  if (call->Query("redis_patterns") == "0")
+    closed = HasFeature(known->active_version, Feature::kClosedToRedisPatterns);
   const auto to = keyspace::Altered(before, std::move(declared->promise));
   if (!to) co_return Refuse(to.error());
   const auto level = node::CheckedReadLevel(*to, declared->read_level.value_or(""));

@@ -6,8 +6,8 @@
 #include <optional>
 
 #include "keyspace/redis_database.h"
+#include "keyspace/redis_patterns.h"
 #include "model/redis/reply/text.h"
-#include "node/access/redis_keyspaces.h"
 
 namespace coterie::door::redis {
 namespace {
@@ -35,7 +35,8 @@ std::optional<std::string_view> NotifiedKey(std::string_view family, std::string
 ChannelAccess ChannelAccessOf(const access::Rights& rights, const placement::ClusterMap& map,
                               std::string_view keyspace) {
   const placement::Keyspace* const selected = map.Find(keyspace);
-  const bool serves_redis = selected != nullptr && node::HoldsOnlyRedisData(selected->promise);
+  const bool serves_redis =
+      selected != nullptr && coterie::keyspace::HoldsOnlyRedisData(selected->promise);
   const std::string_view whole = serves_redis ? keyspace : access::kEveryKeyspace;
   if (rights.AllowsAll(access::kRead, whole) && rights.AllowsAll(access::kWrite, whole)) {
     return {.subscribe = true, .publish = true};
@@ -43,7 +44,7 @@ ChannelAccess ChannelAccessOf(const access::Rights& rights, const placement::Clu
   ChannelAccess granted;
   for (const auto& [name, one] : map.keyspaces) {
     if (one.promise.redis_database == keyspace::kNoRedisDatabase ||
-        !node::HoldsOnlyRedisData(one.promise))
+        !coterie::keyspace::HoldsOnlyRedisData(one.promise))
       continue;
     granted.subscribe = granted.subscribe || rights.AllowsSome(access::kRead, name);
     granted.publish = granted.publish || rights.AllowsSome(access::kWrite, name);

@@ -212,6 +212,7 @@ ControlOutcome Announce(ClusterMap& map, NodeInfo info) {
 ControlOutcome RaiseVersion(ClusterMap& map, const control::Command& command) {
   const std::uint32_t version = command.raise_version();
   if (map.version == 0 || version <= map.active_version) return Unchanged();
+  CloseEarlierKeyspacesToRedisPatterns(map, version);
   map.active_version = version;
   MarkDefaults(map, command);
   PlaceVoters(map);

@@ -15,6 +15,7 @@
 #include "keyspace/pbft.h"
 #include "keyspace/placement_rules.h"
 #include "keyspace/redis_database.h"
+#include "keyspace/redis_patterns.h"
 #include "keyspace/tables.h"
 #include "keyspace/traits.h"
 #include "node/control/apply_placement.h"
@@ -63,6 +64,8 @@ constexpr std::string_view kRedisDatabasePart = "redis_database";
 constexpr std::string_view kChosenReplicasPart = "chosen_replicas";
 /// Converts the keyspace to the Redis model, from version 11 on.
 constexpr std::string_view kRedisModelPart = "redis_model";
+/// From version 13 on.
+constexpr std::string_view kClosedToPatternsPart = "closed_to_redis_patterns";
 /// Followed by the name of a data center. No replicas remove it from the keyspace.
 constexpr std::string_view kDataCenterPart = "data_center:";
 
@@ -106,6 +109,9 @@ bool Change(std::string_view text, std::uint32_t version, Promise& promise,
       promise.default_replicas = false;
     } else if (name == kRedisModelPart && HasFeature(version, Feature::kRedisModel)) {
       promise.partition = keyspace::Partition::kBySlot;
+    } else if (name == kClosedToPatternsPart &&
+               HasFeature(version, Feature::kClosedToRedisPatterns)) {
+      promise.closed_to_redis_patterns = value != 0;
     } else if (name.starts_with(kDataCenterPart) && keyspace::HoldsTables(promise) &&
                value <= keyspace::kReplicasMax) {
       const std::string data_center(name.substr(kDataCenterPart.size()));
@@ -156,6 +162,8 @@ std::string AlterationText(const Promise& from, const Promise& to, std::uint64_t
   if (from.redis_database != to.redis_database) add(kRedisDatabasePart, to.redis_database);
   if (from.default_replicas && !to.default_replicas) add(kChosenReplicasPart, 1);
   if (keyspace::ConvertsToRedis(from, to)) add(kRedisModelPart, 1);
+  if (from.closed_to_redis_patterns != to.closed_to_redis_patterns)
+    add(kClosedToPatternsPart, to.closed_to_redis_patterns ? 1 : 0);
   if (from.data_centers != to.data_centers) {
     auto all = to.data_centers;
     for (const auto& [name, replicas] : from.data_centers) all.try_emplace(name, 0);
@@ -214,6 +222,7 @@ ControlOutcome AlterPromise(ControlData& data, const control::Setting& command) 
   Promise renumbered = keyspace.promise;
   renumbered.redis_database = to->redis_database;
   renumbered.partition = to->partition;
+  renumbered.closed_to_redis_patterns = to->closed_to_redis_patterns;
   if (*to == renumbered) {  // no replica moves
     keyspace.promise = std::move(renumbered);
     return {.status = Ok(), .node = {}, .changed = true};
@@ -241,6 +250,17 @@ ControlOutcome AlterPromise(ControlData& data, const control::Setting& command) 
   }
   keyspace.promise = std::move(*to);
   return {.status = Ok(), .node = {}, .changed = true};
+}
+
+void CloseEarlierKeyspacesToRedisPatterns(placement::ClusterMap& map, std::uint32_t version) {
+  if (HasFeature(map.active_version, Feature::kClosedToRedisPatterns) ||
+      !HasFeature(version, Feature::kClosedToRedisPatterns))
+    return;
+  for (auto& [name, one] : map.keyspaces) {
+    one.promise.closed_to_redis_patterns = keyspace::HasEtcdModel(one.promise) &&
+                                           name != kMainKeyspace &&
+                                           !keyspace::IsDefaultRedisName(name);
+  }
 }
 
 std::string RenamingText(std::string_view name, ShardId replaces) {

@@ -53,4 +53,8 @@ ControlOutcome RenameWithGrants(ControlData& data, const control::Setting& comma
 /// before is refused.
 void PrepareAnew(ControlData& data, const std::string& keyspace);
 
+/// Called before the map's version rises to `version`. Releases before version 13 gave a copy of
+/// `main` a Redis database number, and left no trace of which keyspaces are such copies.
+void CloseEarlierKeyspacesToRedisPatterns(placement::ClusterMap& map, std::uint32_t version);
+
 }  // namespace coterie::node

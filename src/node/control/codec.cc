@@ -115,6 +115,7 @@ void ToProto(const keyspace::Promise& promise, control::Promise* out) {
   out->set_on_timeout(static_cast<std::uint32_t>(promise.on_timeout));
   out->set_partition(static_cast<std::uint32_t>(promise.partition));
   out->set_default_replicas(promise.default_replicas);
+  out->set_closed_to_redis_patterns(promise.closed_to_redis_patterns);
   for (const std::string& key : promise.split_at) out->add_split_at(key);
   for (const auto& [name, replicas] : promise.data_centers) {
     control::Promise::DataCenter* const entry = out->add_data_centers();
@@ -143,6 +144,7 @@ keyspace::Promise FromProto(const control::Promise& promise) {
   out.on_timeout = static_cast<keyspace::OnTimeout>(byte(promise.on_timeout()));
   out.partition = static_cast<keyspace::Partition>(byte(promise.partition()));
   out.default_replicas = promise.default_replicas();
+  out.closed_to_redis_patterns = promise.closed_to_redis_patterns();
   out.split_at.assign(promise.split_at().begin(), promise.split_at().end());
   for (const auto& entry : promise.data_centers())
     out.data_centers[entry.name()] = entry.replicas();

@@ -8,6 +8,7 @@
 #include <utility>
 
 #include "access/rights.h"
+#include "keyspace/reserved_names.h"
 #include "node/access/access_control.h"
 #include "sql/catalog/collations.h"
 #include "sql/define/security/access_changes.h"
@@ -125,17 +126,10 @@ SqlStatus CheckDatabaseStatement(SqlSession& session, std::string_view tag) {
   return CheckMayChange(state);
 }
 
-/// The keyspaces of other protocols are created when they are first used, and their creator would
-/// own what those protocols store.
-bool IsReservedKeyspace(std::string_view name) {
-  return name == "main" || name == "streams" || name == "eventstore" || name == "sagas" ||
-         name == "live-views" || name.starts_with("redis") || name.starts_with("coterie");
-}
-
 SqlStatus CheckMayCreateDatabase(const SessionState& session, std::string_view name, RoleId owner) {
   const ActorPtr actor = ClusterActor(session);
   if (actor->administers) return {};
-  if (!actor->Has(access::SqlRole::kCreateDatabase) || IsReservedKeyspace(name))
+  if (!actor->Has(access::SqlRole::kCreateDatabase) || keyspace::IsReservedName(name))
     return Refuse("42501", "permission denied to create database");
   return CheckMemberOf(session, *actor, owner);
 }
