@@ -3,6 +3,7 @@
 
 #include <algorithm>
 #include <charconv>
+#include <tuple>
 #include <utility>
 
 #include "access/membership.h"
@@ -247,21 +248,15 @@ access::RestoreOptions RestoreOptionsOf(const Call& call, const Texts& texts) {
 
 /// CONNECT is also a grant of its holder, which must match the record of a restored database.
 void RestoreConnectGrants(const Users& from, const std::string& database, Users& users) {
-  const auto restore = [&](const access::Principal& one, std::vector<access::Grant>& grants) {
+  for (const access::Principal& one : AllPrincipals(users)) {
     const std::optional<access::Principal> saved = FindPrincipal(from, one.id());
+    const access::Holder holder{.role = one.role != nullptr, .name = std::string(one.name)};
     for (const access::Grant& grant : {sql::ConnectGrant(database), sql::GuestGrant(database)}) {
-      if (!saved || !std::ranges::contains(saved->grants(), grant)) {
-        std::erase(grants, grant);
-      } else if (!std::ranges::contains(grants, grant)) {
-        grants.push_back(grant);
-      }
+      const bool had = saved && std::ranges::contains(saved->grants(), grant);
+      std::ignore =
+          had ? access::AddGrant(users, holder, grant) : access::RemoveGrant(users, holder, grant);
     }
-    std::ranges::stable_sort(grants, {}, [](const access::Grant& grant) {
-      return std::tie(grant.keyspace, grant.keys);
-    });
-  };
-  for (auto& [name, user] : users.users) restore({.name = name, .user = &user}, user.grants);
-  for (auto& [name, role] : users.roles) restore({.name = name, .role = &role}, role.grants);
+  }
 }
 
 json::Object RestoredJson(const access::Restored& done) {
