@@ -8,6 +8,6 @@ coterie_library(coterie_backup
           block_index.cc block_patch.cc copy_in.cc copy_out.cc copy_sources.cc part_sink.cc range_patch.cc row_hashes.cc
           archive_holds.cc cluster_changes.cc grace_holds.cc redis_packs.cc
           archived_states.cc effect_rows.cc effects.cc effects_cut.cc
-          event_keys.cc restore_access.cc
+          event_keys.cc restore_access.cc user_history.cc
   DEPS coterie_client coterie_storage coterie_model_kv coterie_model_redis_keys coterie_proto_etcd xxhash zstd)
 target_link_libraries(coterie_backup PRIVATE coterie_backup_schedule coterie_cql coterie_encryption coterie_model_events coterie_model_streams coterie_model_files coterie_model_tables coterie_node_control coterie_placement coterie_service_relay coterie_sql)

@@ -512,6 +512,15 @@ bool BackupArchive::WillAdopt(const Json& declared) const {
   return wanted && former->declared["recreated"].Bool();
 }
 
+// After a failure, the history ends early or has a gap, and a restore says so.
+void BackupArchive::FollowUsers(bool copies) {
+  if (!version_12_ || write_error_ || (!copies && MonotonicNow() < follow_users_at_)) return;
+  const Status recorded =
+      cluster_changes_.RecordUsers(backup_.manifest, copies, [this] { return NowMs(); });
+  // A control keyspace without a quorum must not slow down every round.
+  if (!recorded) follow_users_at_ = MonotonicNow() + kKeepEvery;
+}
+
 void BackupArchive::FollowCluster() {
   if (!version_12_ || write_error_) return;
   const std::uint64_t now_ms = NowMs();
@@ -600,10 +609,14 @@ Status BackupArchive::FollowUntilStopped(SignalWatch& signals, const std::functi
     if (stopping_ && followed) COT_TRY(SettleEffects(*this, backup_));
     // What was read is kept before the pause, so that a crash loses as little as possible.
     if (stopping_ || !followed || MonotonicNow() >= keep_at_) {
-      if (CheckCluster() && followed) FollowCluster();
+      const bool responds = CheckCluster();
+      if (responds) FollowUsers(/*copies=*/true);
+      if (responds && followed) FollowCluster();
       COT_TRY(Keep());
       if (kept) kept();
       if (stopping_ || !followed) return followed;
+    } else {
+      FollowUsers(/*copies=*/false);
     }
     stops_within(std::clamp<Duration>(keep_at_ - MonotonicNow(), kPauseMin, kFollowEvery));
   }

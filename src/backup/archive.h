@@ -78,6 +78,8 @@ class BackupArchive {
   /// nothing is written any more.
   bool CheckCluster();
   void FollowCluster();
+  /// `copies`: as for ClusterChanges::RecordUsers.
+  void FollowUsers(bool copies);
   /// Copies a keyspace that was created after the backup, and follows it.
   Status Adopt(const Json& declared);
 
@@ -94,6 +96,7 @@ class BackupArchive {
   std::string copying_;               // the keyspace that is being copied, if it has a hold
   std::optional<Error> fatal_error_;  // that FollowIfDue has met
   Instant keep_at_{};
+  Instant follow_users_at_{};
   std::map<std::string, Instant> adopt_at_;  // of new keyspaces whose copy has failed
   std::vector<std::unique_ptr<Followed>> followed_;
   Instant follow_at_{};               // max() while a window is read

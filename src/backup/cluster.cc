@@ -102,17 +102,22 @@ Result<std::string> RestoreSchedules(const ClusterChoice& cluster, const Json& b
 
 }  // namespace
 
-Status CopyCluster(const ClusterChoice& cluster, BackupManifest& manifest) {
+Result<Json> CopyUsersFor(const ClusterChoice& cluster, const BackupManifest& manifest) {
   Json what = Json::Object();
   what.Set("do", "copy").Set("passwords", manifest.salt.empty() ? "no" : "yes");
-  Result<Json> users = AskCluster(cluster, Post("/users", what), kChangePatience);
+  COT_ASSIGN(Json users, AskCluster(cluster, Post("/users", what), kChangePatience));
+  COT_ASSIGN(const std::uint32_t version, ActiveVersionOf(cluster));
+  RecordVersionOfUsers(version, users);
+  return users;
+}
+
+Status CopyCluster(const ClusterChoice& cluster, BackupManifest& manifest) {
+  Result<Json> users = CopyUsersFor(cluster, manifest);
   if (!users && !IsLeftOut(users.error())) return std::unexpected(std::move(users.error()));
   if (!users) {
     fmt::print(stderr, "Skipped users: {}\n", Describe(users.error()));
     if (users.error().code == ErrorCode::kPermissionDenied) manifest.authentication = true;
   } else {
-    COT_ASSIGN(const std::uint32_t version, ActiveVersionOf(cluster));
-    RecordVersionOfUsers(version, *users);
     manifest.users = std::move(*users);
   }
 

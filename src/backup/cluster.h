@@ -16,6 +16,9 @@ namespace coterie::cli {
 /// that is sealed. What this user may not read is left out, and said. Errors: as AskCluster.
 Status CopyCluster(const ClusterChoice& cluster, BackupManifest& manifest);
 
+/// The cluster's users, as `manifest` would store them. Errors: as AskCluster.
+Result<Json> CopyUsersFor(const ClusterChoice& cluster, const BackupManifest& manifest);
+
 /// "3 users and 1 role, without passwords; 4 settings"; "": it has none of that.
 std::string ClusterText(const BackupManifest& manifest);
 

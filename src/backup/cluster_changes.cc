@@ -6,6 +6,7 @@
 #include "backup/archive.h"
 #include "backup/cluster.h"
 #include "backup/generations.h"
+#include "backup/user_history.h"
 #include "client/keyspace_view.h"
 #include "keyspace/staging.h"
 
@@ -64,6 +65,28 @@ void StoreIfChanged(Json& saved, Json now, std::uint64_t now_ms) {
 
 bool BelongsInArchive(const Json& declared) {
   return CanBeArchived(declared) && !keyspace::IsStaged(declared["name"].Text());
+}
+
+Status ClusterChanges::RecordUsers(BackupManifest& manifest, bool copies,
+                                   const std::function<std::uint64_t()>& now_ms) {
+  if (manifest.users.IsNull()) return Ok();
+  const std::uint64_t sent_ms = now_ms();
+  // The node first catches up with the control keyspace.
+  COT_ASSIGN(
+      const Json newest,
+      AskCluster(cluster_, {.method = "GET", .path = "/restore-progress"}, kClusterChangesTimeout));
+  const auto version = static_cast<std::uint64_t>(newest["users_version"].Int());
+  if (version == 0 && !copies) return Ok();
+  if (version != 0 && version == users_version_) {
+    ExtendUserState(manifest, sent_ms);
+    return Ok();
+  }
+  COT_ASSIGN(const Json copy, CopyUsersFor(cluster_, manifest));
+  COT_ASSIGN(const access::Users users, SavedUsers(copy));
+  if (users.revision < version) return Ok();  // another node has responded, and it lags
+  COT_TRY(AppendUserState(manifest, copy, {.sent_ms = sent_ms, .received_ms = now_ms()}));
+  users_version_ = users.revision;
+  return Ok();
 }
 
 Result<std::vector<Json>> ClusterChanges::Record(BackupManifest& manifest, bool whole,

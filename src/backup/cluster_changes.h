@@ -1,6 +1,7 @@
 #pragma once
 
 #include <cstdint>
+#include <functional>
 #include <vector>
 
 #include "backup/manifest.h"
@@ -22,8 +23,15 @@ class ClusterChanges {
   /// settings. Returns the cluster's keyspaces. Blocks. Errors: those of the nodes.
   Result<std::vector<Json>> Record(BackupManifest& manifest, bool whole, std::uint64_t now_ms);
 
+  /// Adds the present users to the history of `manifest`, if that has users. Nodes before version 13
+  /// cannot say whether they have changed, so unless `copies`, it then does nothing. `now_ms` reads
+  /// the clock. Blocks. Errors: those of the nodes.
+  Status RecordUsers(BackupManifest& manifest, bool copies,
+                     const std::function<std::uint64_t()>& now_ms);
+
  private:
   const ClusterChoice& cluster_;
+  std::uint64_t users_version_ = 0;  // of the last state in the history; 0: not known
   std::int64_t seen_version_ = 0;    // of the cluster map
   std::int64_t copied_version_ = 0;  // at which users and settings were read
 };

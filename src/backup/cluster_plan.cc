@@ -65,7 +65,7 @@ void AddArchivedStep(const BackedUpKeyspace& keyspace, const ClusterRestoreTimes
       fmt::format("The archive of '{}' ends early, at {}.", keyspace.name, TimeText(end_ms)));
 }
 
-/// Of users or settings. The archive has only their newest state.
+/// Of users or settings. For a given time, UsersAt has the last word on the users.
 const Json& StateAtGoal(const Json& saved, const ClusterRestoreGoal& goal) {
   const Json& later = saved["archived"];
   const bool in_time = goal.at_ms == 0 || std::cmp_less_equal(later["at_ms"].Int(), goal.at_ms);
@@ -140,6 +140,10 @@ ClusterRestorePlan PlanClusterRestore(const BackupManifest& manifest,
   });
   plan.cluster.users = StateAtGoal(manifest.users, goal);
   plan.cluster.settings = StateAtGoal(manifest.settings, goal);
+  // The archive does not say when a certificate was revoked.
+  const Json& revocations = manifest.settings["archived"]["revocations"];
+  if (goal.use_archive && !revocations.IsNull())
+    plan.cluster.settings.Replace("revocations", revocations);
   std::string identity = fmt::format("{} {} {}", manifest.id, goal.at_ms, goal.use_archive);
   for (const auto& step : plan.steps) identity += " " + step.keyspace->name;
   plan.id = XXH3_64bits(identity.data(), identity.size()) | 1U;

@@ -14,6 +14,7 @@
 #include "backup/restore_journal.h"
 #include "backup/source_version.h"
 #include "backup/sql_repair.h"
+#include "backup/user_history.h"
 #include "client/process.h"
 #include "keyspace/staging.h"
 #include "runtime/real/real_world.h"
@@ -66,10 +67,10 @@ class ClusterRestore {
                   .begun_s = DateNow(),
                   .supported = journal_.supported};
     }
-    COT_TRY(CheckVersionOfUsers(spec_.cluster, plan_.cluster.users));
     for (const ClusterRestorePlan::Step& step : plan_.steps)
       COT_TRY(CheckVersionOfKeyspace(spec_.cluster, step.keyspace->declared));
     COT_TRY(PlanEffects());
+    COT_TRY(PlanUsers());
     if (plan_.cluster.settings.IsNull())
       plan_.shortfalls.emplace_back("The backup has no settings.");
     if (plan_.cluster.users.IsNull()) plan_.shortfalls.emplace_back("The backup has no users.");
@@ -137,10 +138,21 @@ class ClusterRestore {
     return Ok();
   }
 
+  Status PlanUsers() {
+    if (options_.goal.at_ms != 0 && !backup_.manifest.users.IsNull()) {
+      COT_ASSIGN(UsersOfMoment then, UsersAt(backup_.manifest, options_.goal.at_ms));
+      plan_.cluster.users = std::move(then.users);
+      if (!then.uncertainty.empty()) fmt::print(stderr, "Warning: {}\n", then.uncertainty);
+      if (!then.shortfall.empty()) plan_.shortfalls.push_back(std::move(then.shortfall));
+    }
+    return CheckVersionOfUsers(spec_.cluster, plan_.cluster.users);
+  }
+
   AccessRestore Access() const {
     AccessRestore access{.cluster = spec_.cluster,
                          .manifest = backup_.manifest,
                          .uses_archive = options_.goal.use_archive,
+                         .source_had_no_auth = options_.source_had_no_auth,
                          .everything = true,
                          .replace = spec_.replace};
     if (!journal_.has_users && !plan_.cluster.users.IsNull()) access.users = &plan_.cluster.users;

@@ -15,6 +15,7 @@ struct ClusterRestoreOptions {
   std::string scratch;
   bool keep_revisions = false;
   bool dry_run = false;
+  bool source_had_no_auth = false;  ///< as in AccessRestore
   std::FILE* out = stdout;  ///< gets the plan and the progress
 };
 

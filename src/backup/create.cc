@@ -14,12 +14,14 @@
 #include "backup/files.h"
 #include "backup/restore.h"
 #include "backup/source_version.h"
+#include "backup/user_history.h"
 #include "base/feature.h"
 #include "base/release.h"
 #include "client/byte_size.h"
 #include "client/keyspace_view.h"
 #include "client/listed.h"
 #include "client/process.h"
+#include "clock/wall_interval.h"
 #include "keyspace/events.h"
 #include "keyspace/staging.h"
 #include "runtime/real/real_world.h"
@@ -226,8 +228,31 @@ bool AllowsErasure(const NodeView& node) {
 }
 
 Status RecordAuthentication(const ClusterChoice& cluster, BackupManifest& manifest) {
+  manifest.authentication_unknown = false;
   if (manifest.authentication) return Ok();
   COT_ASSIGN(manifest.authentication, HasAuthentication(cluster));
+  return Ok();
+}
+
+/// A restore to a moment during the copy must not get the rights that were granted after it, so the
+/// history of the users begins before the copy.
+Status BeginUserHistory(const BackupSpec& spec, AdminSession& session, BackupManifest& manifest) {
+  if (!spec.keyspaces.empty() || !manifest.user_history.empty()) return Ok();
+  const std::uint64_t sent_ms = clock::MiddleMs(session.world().WallNow());
+  const Result<Json> users = CopyUsersFor(spec.cluster, manifest);
+  if (!users) return Ok();  // CopyCluster reports it
+  return AppendUserState(manifest, *users, {.sent_ms = sent_ms, .received_ms = 0});
+}
+
+Status CopyClusterAtEnd(const BackupSpec& spec, AdminSession& session, BackupManifest& manifest) {
+  const std::uint64_t sent_ms = clock::MiddleMs(session.world().WallNow());
+  COT_TRY(CopyCluster(spec.cluster, manifest));
+  if (!manifest.users.IsNull()) {
+    const std::uint64_t received_ms = clock::MiddleMs(session.world().WallNow());
+    COT_TRY(AppendUserState(manifest, manifest.users, {sent_ms, received_ms}));
+  }
+  // Most backups have no archive, and need no second copy of users that did not change.
+  if (manifest.user_history.size() == 1) manifest.user_history.clear();
   return Ok();
 }
 
@@ -286,6 +311,7 @@ Result<BackupManifest> CreateBackup(const BackupSpec& spec, AdminSession& sessio
   if (manifest.keyspaces.empty())
     manifest.erasable_keys = std::ranges::any_of(nodes, AllowsErasure);
   COT_TRY(RecordAuthentication(spec.cluster, manifest));  // also for a backup that is interrupted
+  COT_TRY(BeginUserHistory(spec, session, manifest));
   if (spec.keyspaces.empty()) {
     manifest.skipped.clear();
     for (const Json& keyspace : map["keyspaces"].items()) {
@@ -306,7 +332,7 @@ Result<BackupManifest> CreateBackup(const BackupSpec& spec, AdminSession& sessio
   if (may_have_effects) effects.FindNewUsers();
   COT_TRY(effects.Archive());
   COT_TRY(RecordVersionOfKeyspaces(spec.cluster, manifest));
-  COT_TRY(spec.keyspaces.empty() ? CopyCluster(spec.cluster, manifest)
+  COT_TRY(spec.keyspaces.empty() ? CopyClusterAtEnd(spec, session, manifest)
                                  : RecordAuthentication(spec.cluster, manifest));
   for (const BackupManifest::Unreadable& keyspace : unreadable) {
     std::erase_if(manifest.unreadable, [&](const auto& one) { return one.name == keyspace.name; });

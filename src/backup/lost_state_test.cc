@@ -42,13 +42,15 @@ TEST(LostStateTest, IsABackup) {
   node::NodeConfig config;
   config.data_dir = dir;
   for (int again = 0; again < 2; ++again) {
-    const Status kept = BlockOn(world, node::KeepAsBackup(&world, &config, &store, &keyspace));
+    const Status kept = BlockOn(
+        world, node::KeepAsBackup(&world, &config, &store, &keyspace, /*authentication=*/true));
     ASSERT_TRUE(kept) << kept.error().message;
   }
   const std::string at = dir + "/lost/ledger";
   const Result<BackupManifest> manifest = ReadManifest(places, at);
   ASSERT_TRUE(manifest) << manifest.error().message;
   EXPECT_TRUE(manifest->complete);
+  EXPECT_TRUE(manifest->authentication);
   const BackedUpKeyspace* const found = manifest->Find("ledger");
   ASSERT_NE(found, nullptr);
   EXPECT_EQ(found->digest().records, kKeys);

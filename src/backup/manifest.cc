@@ -173,7 +173,13 @@ Json ToJson(const BackupManifest& manifest) {
   if (!manifest.unreadable.empty()) document.Set("unreadable", UnreadableJson(manifest));
   if (!manifest.cluster_id.empty()) document.Set("cluster_id", manifest.cluster_id);
   if (!manifest.skipped.empty()) document.Set("skipped", SkippedJson(manifest));
-  if (manifest.authentication) document.Set("authentication", true);
+  if (manifest.authentication || !manifest.authentication_unknown)
+    document.Set("authentication", manifest.authentication);
+  if (!manifest.user_history.empty()) {
+    Json states = Json::Array();
+    for (const Json& state : manifest.user_history) states.Push(state);
+    document.Set("user_history", std::move(states));
+  }
   if (manifest.archive_authentication) document.Set("archive_authentication", true);
   if (manifest.erasable_keys) document.Set("erasable_keys", true);
   return document;
@@ -194,6 +200,8 @@ BackupManifest ManifestOf(const Json& document) {
   }
   manifest.cluster_id = document["cluster_id"].Text();
   manifest.authentication = document["authentication"].Bool();
+  manifest.authentication_unknown = document["authentication"].IsNull();
+  manifest.user_history = document["user_history"].items();
   manifest.archive_authentication = document["archive_authentication"].Bool();
   manifest.erasable_keys = document["erasable_keys"].Bool();
   for (const Json& name : document["skipped"].items()) manifest.skipped.push_back(name.Text());

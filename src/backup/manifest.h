@@ -118,10 +118,12 @@ struct BackupManifest {
   std::vector<std::string> skipped{};
   /// Tells clusters of the same name apart; "": not known.
   std::string cluster_id{};
-  // Whether the cluster had authentication during the backup, and at any time of its archive. In
-  // backups of earlier releases, only `users` tells.
+  // Whether the cluster had authentication during the backup, and at any time of its archive.
   bool authentication = false;
   bool archive_authentication = false;
+  /// An earlier release wrote it, so only `users` can tell that.
+  bool authentication_unknown = false;
+  std::vector<Json> user_history{};  ///< see user_history.h
   /// Later backups may rewrite its files of `event-keys`, to which none refers (event_keys.h).
   bool erasable_keys = false;
 

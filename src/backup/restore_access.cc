@@ -49,6 +49,19 @@ Result<bool> HadAuthentication(const BackupManifest& manifest, bool uses_archive
   return manifest.archive_authentication || archived.enabled;
 }
 
+/// For a cluster without authentication. Earlier releases recorded it only with the users.
+Status CheckUnknownAuthentication(const AccessRestore& restore) {
+  const BackupManifest& manifest = restore.manifest;
+  if (!manifest.authentication_unknown || !manifest.users.IsNull() || restore.source_had_no_auth)
+    return Ok();
+  COT_ASSIGN(const std::vector<NodeView> nodes, ClusterMembers(restore.cluster));
+  if (IsSourceCluster(manifest, nodes)) return Ok();
+  return Fail(ErrorCode::kInvalidArgument,
+              "The backup does not record whether its data needed a login, and authentication is "
+              "disabled in this cluster. Run `coterie auth enable` first, or pass "
+              "--source-had-no-auth if the data needed none.");
+}
+
 Result<Json> SendUsers(const AccessRestore& restore, const std::vector<NodeView>& nodes,
                        std::string_view action) {
   const auto flag = [](bool set) { return set ? "yes" : "no"; };
@@ -163,6 +176,7 @@ Result<bool> CheckAccessRestore(const AccessRestore& restore) {
                             "this cluster. Run `coterie auth enable` first{}.",
                             base.enabled && !restore.everything ? ", or add --users" : ""));
   }
+  if (!enabled && !restore.keyspaces.empty()) COT_TRY(CheckUnknownAuthentication(restore));
   if (restore.users == nullptr) {
     if (current) COT_TRY(CheckRoleIds(restore, *current));
     return false;

@@ -18,6 +18,8 @@ struct AccessRestore {
   std::vector<const BackedUpKeyspace*> keyspaces{};  ///< those of which any data is restored
   bool in_place = true;  ///< they are restored whole, under their own names
   bool uses_archive = false;
+  /// The operator's word, which counts only if the backup does not record it.
+  bool source_had_no_auth = false;
   // As in access::RestoreOptions.
   bool everything = false;
   bool replace = false;

@@ -43,7 +43,7 @@ set_target_properties(coterie PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${CMAKE_BINARY
 # The tests of backup/, client/, health/ and import/ are declared here so that they share one binary with the command's.
 coterie_test(cli_test
   SOURCES ../backup/files_test.cc ../backup/past_test.cc ../backup/schedule_test.cc ../backup/stream_archive_test.cc ../backup/lost_state_test.cc ../backup/surviving_ranges_test.cc
-          ../backup/range_patch_test.cc
+          ../backup/range_patch_test.cc ../backup/user_history_test.cc
           ../client/s3_protocol_test.cc ../health/cluster_view_test.cc
           ../health/keyspace_judge_test.cc cli_test.cc config/config_test.cc config/etcd_flags_test.cc keyspace/keyspace_view_test.cc
           security/cert_files_test.cc verify/nemesis_test.cc ../backup/cluster_plan_test.cc

@@ -41,6 +41,7 @@ struct BackupOptions {
   bool no_archive = false;
   bool keep_revisions = false;
   bool dry_run = false;
+  bool source_had_no_auth = false;
 };
 
 /// What a command on backups works with.

@@ -22,6 +22,7 @@
 #include "backup/restore.h"
 #include "backup/restore_access.h"
 #include "backup/sql_repair.h"
+#include "backup/user_history.h"
 #include "cli/cluster/cluster_migrations.h"
 #include "cli/common/cluster_command.h"
 #include "cli/common/exit_code.h"
@@ -45,22 +46,31 @@ void NoteArchived(const Json& saved, std::string_view what) {
 
 /// What protects the data comes before any of it.
 Status RestoreAccess(const BackupOptions& options, const BackupManifest& manifest,
-                     const std::vector<const BackedUpKeyspace*>& keyspaces) {
+                     const std::vector<const BackedUpKeyspace*>& keyspaces,
+                     const BackupMoment& at) {
   AccessRestore access{.cluster = options.cluster,
                        .manifest = manifest,
                        .keyspaces = keyspaces,
                        .in_place = (options.as + options.table + options.bucket).empty(),
                        .uses_archive = !options.at.empty(),
+                       .source_had_no_auth = options.source_had_no_auth,
                        .replace = options.replace};
+  UsersOfMoment then{.users = manifest.users};
   if (options.users || options.everything) {
     if (manifest.users.IsNull()) return Fail(ErrorCode::kNotFound, "The backup has no users.");
-    access.users = &manifest.users;
+    if (access.uses_archive) {
+      COT_ASSIGN(then, UsersAt(manifest, at.at_ms));
+    }
+    access.users = &then.users;
   }
   COT_TRY(CheckAccessRestore(access));
   if (options.settings || options.everything)
     COT_TRY(RestoreRevocations(options.cluster, manifest));
   if (access.users == nullptr) return Ok();
-  NoteArchived(manifest.users, "users");
+  NoteArchived(then.users, "users");
+  for (const std::string& warning : {then.uncertainty, then.shortfall}) {
+    if (!warning.empty()) fmt::print(stderr, "Warning: {}\n", warning);
+  }
   COT_ASSIGN(const std::string told, RestoreUsers(access));
   fmt::print(ProgressStream(options), "{}", told);
   return Ok();
@@ -216,7 +226,7 @@ Result<Json> RestoreData(const BackupOptions& options, AdminSession& session, Op
   // It lasts until all keyspaces are back, since a saga or a view in one writes to others.
   BackgroundPause background(options.cluster);
   COT_ASSIGN(const RestoreSpec spec, RestoreSpecOf(options, background));
-  COT_TRY(RestoreAccess(options, backup.manifest, keyspaces));
+  COT_TRY(RestoreAccess(options, backup.manifest, keyspaces, at));
   const std::string selected = options.bucket + options.table;
   Json restored = Json::Array();
   std::vector<std::string> by_range;
@@ -280,6 +290,7 @@ Result<ClusterRestoreReport> RestoreEverything(const BackupOptions& options, Adm
                               .scratch = options.scratch,
                               .keep_revisions = options.keep_revisions,
                               .dry_run = options.dry_run,
+                              .source_had_no_auth = options.source_had_no_auth,
                               .out = ProgressStream(options)});
 }
 
@@ -373,6 +384,8 @@ void TakeRestoreOptions(Command& c, BackupOptions& o) {
   c.AddFlag("--no-archive", o.no_archive, "with --everything, restore only the backup");
   c.AddFlag("--keep-revisions", o.keep_revisions,
             "with --everything, do not raise etcd's revision above that of the lost cluster");
+  c.AddFlag("--source-had-no-auth", o.source_had_no_auth,
+            "state that the data needed no login, for an older backup that does not record it");
   c.AddFlag("--dry-run", o.dry_run, "with --everything, print the plan and change nothing");
 }
 

@@ -25,8 +25,12 @@ AsyncResponse GetRestoreProgress(Call* call) {
   const node::PolicyPtr policy = call->node.operators().policy();
   const auto found = policy->settings.find({"", node::kRestoreProgressSetting});
   const std::string progress = found == policy->settings.end() ? "" : found->second;
-  const bool authentication = call->parts.access != nullptr && call->parts.access->users().enabled;
-  co_return JsonReply({{"progress", progress}, {"authentication", authentication}});
+  const node::AccessControl* const access = call->parts.access;
+  const bool authentication = access != nullptr && access->users().enabled;
+  const std::uint64_t users_version = access != nullptr ? access->users().revision : 0;
+  co_return JsonReply({{"progress", progress},
+                       {"authentication", authentication},
+                       {"users_version", users_version}});
 }
 
 AsyncResponse SetRestoreProgress(Call* call) {

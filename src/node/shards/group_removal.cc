@@ -1,6 +1,7 @@
 // Closes the groups that have left this node, and removes their logs and states.
 #include <utility>
 
+#include "access/users.h"
 #include "base/assert.h"
 #include "node/ordered/raft_codec.h"
 #include "node/ordered/recovery.h"
@@ -90,7 +91,9 @@ runtime::Task<void> RaftGroups::KeepLost(ShardId shard, ModelGroup* group) {
       kept = co_await ApplyRest(&host_.world, &group->group().replica(), &kv->store());
     }
     if (kept) {
-      kept = co_await KeepAsBackup(&host_.world, &config, &kv->store(), map->KeyspaceOf(shard));
+      const bool authentication = control_state_.users()->enabled;
+      kept = co_await KeepAsBackup(&host_.world, &config, &kv->store(), map->KeyspaceOf(shard),
+                                   authentication);
     }
     if (kept) co_return;
     host_.world.log().Error("node", "shard {}: nothing is kept of the group that was lost: {}",

@@ -75,7 +75,7 @@ Task<Result<Written>> WriteRecords(runtime::World* world, const kv::Store* store
 /// As backup/files.cc reads it.
 std::string ManifestOf(runtime::World& world, const std::string& cluster,
                        const placement::Keyspace& keyspace, std::int64_t revision,
-                       const Written& written) {
+                       const Written& written, bool authentication) {
   const keyspace::Promise& promise = keyspace.promise;
   constexpr std::int64_t kSecond = 1'000'000'000;
   json::Object settings{{"replicas", promise.replicas},
@@ -105,6 +105,7 @@ std::string ManifestOf(runtime::World& world, const std::string& cluster,
       {"version", ""},
       {"begun_s", world.DateNow().latest_ns / kSecond},
       {"complete", true},
+      {"authentication", authentication},
       {"note",
        fmt::format("What one machine had of {} when all of its replicas were lost.", promise.name)},
       {"keyspaces", json::Array().Add(saved)}};
@@ -117,7 +118,7 @@ std::string ManifestOf(runtime::World& world, const std::string& cluster,
 }  // namespace
 
 Task<Status> KeepAsBackup(runtime::World* world, const NodeConfig* config, const kv::Store* store,
-                          const placement::Keyspace* keyspace) {
+                          const placement::Keyspace* keyspace, bool authentication) {
   const kv::Revision revision = store->revision();
   if (revision == 1) co_return Ok();
   runtime::Disk& disk = world->disk();
@@ -130,7 +131,7 @@ Task<Status> KeepAsBackup(runtime::World* world, const NodeConfig* config, const
                 co_await WriteRecords(world, store, fmt::format("{}/{}", fresh, kRecordsFile)));
   COT_CO_TRY(co_await runtime::ReplaceFile(
       disk, fresh + "/manifest.json",
-      ManifestOf(*world, config->cluster, *keyspace, revision, written)));
+      ManifestOf(*world, config->cluster, *keyspace, revision, written, authentication)));
   COT_CO_TRY(co_await disk.Remove(dir));
   COT_CO_TRY(co_await disk.Rename(fresh, dir));
   COT_CO_TRY(co_await disk.SyncDir(all));
