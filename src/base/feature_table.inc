@@ -187,3 +187,4 @@ COT_FEATURE(kWorldReadableBuckets, 13)  // every node clears Bucket.world_readab
 COT_FEATURE(kNewUserNames, 13)  // users record that they got their names from this version on
 COT_FEATURE(kSqlPublicConnect, 13)  // roles and databases are marked for PUBLIC's default CONNECT
 COT_FEATURE(kClosedToRedisPatterns, 13)  // keyspaces that may hold etcd's keys are marked
+COT_FEATURE(kNodeKeys, 13)  // the map has each node's public key, which its connections prove

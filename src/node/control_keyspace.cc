@@ -109,7 +109,8 @@ ControlKeyspace::ControlKeyspace(runtime::World& world, const NodeConfig& config
       has_vote_(std::move(has_vote)),
       known_by_all_(std::move(known_by_all)) {}
 
-void ControlKeyspace::Start() {
+void ControlKeyspace::Start(PeerKeys* keys) {
+  keys_ = keys;
   scope_.Spawn(LeadLoop());
   scope_.Spawn(AnnounceLoop());
   scope_.Spawn(HoldLoop());

@@ -16,6 +16,7 @@
 namespace coterie::node {
 
 class MapFeed;
+class PeerKeys;
 
 /// The control keyspace on one node: the map that it knows, and proposals to its group. While this
 /// node leads the group it also carries out what the map asks for: creates the first map, raises
@@ -32,7 +33,8 @@ class ControlKeyspace final : public Control, public UserStore, public OperatorC
                   std::uint64_t cluster_id, std::vector<placement::NodeInfo> founders,
                   ControlState& state, RaftGroup& group, MapFeed& feed, Peers& peers,
                   HasVote has_vote, KnownByAll known_by_all);
-  void Start();
+  /// `keys` outlives this; nullptr: the node has none, as before version 13.
+  void Start(PeerKeys* keys);
 
   // Control
   placement::ClusterMapPtr map() const override { return state_.map(); }
@@ -97,6 +99,8 @@ class ControlKeyspace final : public Control, public UserStore, public OperatorC
   runtime::Task<Status> ProposePolicy(std::string command, Instant deadline);
   /// Lists the nodes that have not confirmed that they have all changes so far; "": none.
   runtime::Task<std::string> CatchUpOthers(Instant deadline);
+  /// As CatchUpOthers, but first waits until the map has every node's key.
+  runtime::Task<std::string> CatchUpWithKeys(Instant deadline);
   std::uint64_t DateSeconds();
   runtime::Task<void> LeadLoop();
   runtime::Task<Status> Advance();
@@ -116,6 +120,7 @@ class ControlKeyspace final : public Control, public UserStore, public OperatorC
   Peers& peers_;
   const HasVote has_vote_;
   const KnownByAll known_by_all_;
+  PeerKeys* keys_ = nullptr;
   Asked asked_;
   runtime::Scope scope_;
 };

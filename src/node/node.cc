@@ -126,7 +126,7 @@ void Node::Serve() {
   parts_->transport->Start(parts_->listener);
   parts_->groups->Start();
   parts_->feed->Start();
-  parts_->control->Start();
+  parts_->control->Start(nullptr);
   parts_->balancer->Start();
   parts_->scope.Spawn(parts_->FollowLoop());
   parts_->scope.Spawn(parts_->WatchControl());
@@ -192,7 +192,7 @@ runtime::Task<Status> Node::Parts::TakeIdentity() {
 
 runtime::Task<Result<NodeIdentity>> Node::Parts::Join() {
   config.id = NodeId();
-  COT_CO_ASSIGN(Joined joined, co_await JoinCluster(&world, &config));
+  COT_CO_ASSIGN(Joined joined, co_await JoinCluster(&world, &config, ""));
   COT_CO_TRY(co_await WriteBook(world.disk(), config.data_dir, std::move(joined.map)));
   NodeIdentity made;
   made.node = joined.id;

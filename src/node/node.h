@@ -51,8 +51,9 @@ class Node final {
   /// Connects to the others and takes part in its groups from now on. Once.
   void Serve();
 
-  /// A node that has joined replays the control keyspace, and so passes through states without
-  /// authentication. This returns once it has reached the state of its join, or the node has ended.
+  /// A node that has joined, or whose control store is rebuilt, replays the control keyspace, and
+  /// so passes through states without authentication. This returns once it has reached the state of
+  /// its join, or the newest one after a rebuild, or the node has ended.
   runtime::Task<void> AwaitStateOfJoin();
 
   /// Scrubs the logs, compares replicas, and plans rebuilds (repair/README.md). `files` are the

@@ -63,6 +63,7 @@ void ToProto(const NodeInfo& node, control::Node* out) {
   out->set_data_center(node.data_center);
   out->set_encrypts(node.encrypts);
   out->set_dead(node.dead);
+  out->set_public_key(node.public_key);
 }
 
 NodeInfo FromProto(const control::Node& node) {
@@ -80,7 +81,8 @@ NodeInfo FromProto(const control::Node& node) {
           .draining = node.draining(),
           .data_center = node.data_center(),
           .encrypts = node.encrypts(),
-          .dead = node.dead()};
+          .dead = node.dead(),
+          .public_key = node.public_key()};
 }
 
 void ToProto(const keyspace::Placement& placement, control::Placement* out) {

@@ -20,6 +20,8 @@ class Credentials;
 
 namespace coterie::node {
 
+class PeerKeys;
+
 /// Whether Transport::Call sends requests of `method` on the bulk connection. Responses return on
 /// the main connection, so the bulk data belongs in the request.
 constexpr bool IsBulkMethod(Method method) {
@@ -34,6 +36,7 @@ class BulkConnection {
   struct Options {
     runtime::Address address;
     security::Credentials* credentials = nullptr;  ///< nullptr: plain text
+    PeerKeys* keys = nullptr;                      ///< nullptr: no handshake
     std::string hello;                             ///< the body of the first frame
     Duration idle_timeout{};                       ///< shorter than the peer tolerates silence
     /// Called at most once, if frames may have been lost. It must not destroy the connection.

@@ -92,7 +92,7 @@ runtime::Task<Result<std::uint64_t>> DrawnToken(runtime::World* world, std::stri
 
 runtime::Task<Result<std::string>> AskAsGuest(runtime::World* world, runtime::Address to,
                                               const NodeConfig* config, Method method,
-                                              std::string body) {
+                                              std::string body, PeerKeys* /*keys*/) {
   COT_CO_ASSIGN(auto stream,
                 co_await security::Connect(world, to, kConnectTimeout, config->credentials.get()));
   peer::Hello hello;
@@ -147,12 +147,14 @@ runtime::Task<Result<std::string>> JoinTokenIn(runtime::Disk* disk, std::string 
 
 }  // namespace
 
-runtime::Task<Result<Joined>> JoinCluster(runtime::World* world, const NodeConfig* config) {
+runtime::Task<Result<Joined>> JoinCluster(runtime::World* world, const NodeConfig* config,
+                                          std::string public_key) {
   COT_CO_ASSIGN(const std::uint64_t token, co_await DrawnToken(world, config->data_dir, "joining"));
   control::AddNode request;
   placement::NodeInfo self = SelfInfo(*config);
   if (!config->data_center.empty()) self.addresses[kJoinDataCenterEntry] = config->data_center;
   if (HasEncryptionKey(*config)) self.addresses[kJoinEncryptsEntry] = "yes";
+  self.public_key = std::move(public_key);
   ToProto(self, request.mutable_node());
   request.set_token(token);
   request.set_version(config->version);
@@ -176,7 +178,7 @@ runtime::Task<Result<Joined>> JoinCluster(runtime::World* world, const NodeConfi
       const std::uint64_t cluster_id =
           reply.cluster_id() != 0 ? reply.cluster_id() : NameIdOf(config->cluster);
       if (!request.join_token().empty()) (void)co_await world->disk().Remove(token_path);
-      co_return Joined{NodeId(reply.node()), cluster_id, std::move(*map)};
+      co_return Joined{NodeId(reply.node()), cluster_id, std::move(*map), reply.vouchers()};
     }
     if (IsFinal(answer.error())) co_return std::unexpected(answer.error());
     world->log().Warn("node", "{} does not take this node in yet: {}", ToText(to),
@@ -186,19 +188,20 @@ runtime::Task<Result<Joined>> JoinCluster(runtime::World* world, const NodeConfi
 }
 
 runtime::Task<Status> WriteBook(runtime::Disk& disk, std::string data_dir,
-                                placement::ClusterMap map) {
+                                placement::ClusterMap map, std::string file) {
   control::Map message;
   ToProto(map, &message);
   const std::string body = message.SerializeAsString();
   std::string content;
   PutFixed32(content, Crc32c(body));
   content += body;
-  auto written = co_await runtime::ReplaceFile(disk, data_dir + "/book", std::move(content));
+  auto written = co_await runtime::ReplaceFile(disk, data_dir + "/" + file, std::move(content));
   co_return written;
 }
 
-runtime::Task<Result<placement::ClusterMap>> ReadBook(runtime::Disk& disk, std::string data_dir) {
-  const std::string path = data_dir + "/book";
+runtime::Task<Result<placement::ClusterMap>> ReadBook(runtime::Disk& disk, std::string data_dir,
+                                                      std::string file) {
+  const std::string path = data_dir + "/" + file;
   COT_CO_ASSIGN(const bool exists, co_await disk.Exists(path));
   if (!exists) co_return placement::ClusterMap{};
   COT_CO_ASSIGN(const std::string content, co_await runtime::ReadFile(disk, path, kBookBytesMax));

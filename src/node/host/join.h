@@ -12,6 +12,8 @@
 
 namespace coterie::node {
 
+class PeerKeys;
+
 /// A joining node sends its data center as the address of a listener with this name. A node before
 /// version 10 would copy an unknown field into the log, where it stops the other old nodes.
 inline constexpr char kJoinDataCenterEntry[] = "data_center";
@@ -42,6 +44,7 @@ struct Joined {
   NodeId id;
   std::uint64_t cluster_id = 0;
   placement::ClusterMap map;
+  std::string vouchers{};  ///< for its key (peer_keys.h)
 };
 
 /// Asks the nodes at `config.join`, one after the other and again, until one of them has taken this
@@ -49,14 +52,15 @@ struct Joined {
 /// cuts the conversation short. Errors: kWrongCluster, kPermissionDenied (its join token),
 /// kInvalidArgument (the name or address is another node's, or the cluster is full), kIo,
 /// kDiskFull.
-runtime::Task<Result<Joined>> JoinCluster(runtime::World* world, const NodeConfig* config);
+runtime::Task<Result<Joined>> JoinCluster(runtime::World* world, const NodeConfig* config,
+                                          std::string public_key);
 
 /// The one question of a machine that is no node yet, to the node at `to` of the cluster that
 /// `config` names. Errors: as security::Connect; kConnectionClosed, kMalformed, and what was
-/// answered.
+/// answered. With `keys` it is a node, and both sides prove which; then also error kUntrusted.
 runtime::Task<Result<std::string>> AskAsGuest(runtime::World* world, runtime::Address to,
                                               const NodeConfig* config, Method method,
-                                              std::string body);
+                                              std::string body, PeerKeys* keys = nullptr);
 
 /// A number drawn once for this data directory, durably, in `<data_dir>/<file>`; never 0.
 runtime::Task<Result<std::uint64_t>> DrawnToken(runtime::World* world, std::string data_dir,
@@ -67,8 +71,9 @@ std::uint64_t NameIdOf(std::string_view cluster);
 
 /// The same map kept in `<data_dir>/book`, for a start before the log has brought a newer one.
 runtime::Task<Status> WriteBook(runtime::Disk& disk, std::string data_dir,
-                                placement::ClusterMap map);
+                                placement::ClusterMap map, std::string file = "book");
 /// An empty map if there is none. Error kCorruptState.
-runtime::Task<Result<placement::ClusterMap>> ReadBook(runtime::Disk& disk, std::string data_dir);
+runtime::Task<Result<placement::ClusterMap>> ReadBook(runtime::Disk& disk, std::string data_dir,
+                                                      std::string file = "book");
 
 }  // namespace coterie::node

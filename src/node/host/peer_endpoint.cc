@@ -238,6 +238,8 @@ void PeerEndpoint::OnFrame(NodeId from, const net::Frame& frame) {
     case FrameType::kPong:
     case FrameType::kRefusal:
     case FrameType::kGoodbye:
+    case FrameType::kChallenge:
+    case FrameType::kProof:
       return;
   }
   // One without a handler is a newer version's: it does without an answer of ours.

@@ -24,6 +24,8 @@ enum class FrameType : std::uint16_t {
   kReactorHello = 14,  ///< the first frame from a reactor other than the first; since version 10
   kSiteLeaders = 17,   ///< replication/multi_leader/wire.h
   kGoodbye = 24,       ///< ends an idle connection, which is no loss; since version 11
+  kChallenge = 25,     ///< the nonce of the node that accepts (handshake.h); since version 13
+  kProof = 26,         ///< a peer::Proof; since version 13
 };
 
 /// A reply up to this size fits into a frame. Only Method::kRedisCommand may have larger ones,

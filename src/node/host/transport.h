@@ -31,6 +31,8 @@ class Credentials;
 
 namespace coterie::node {
 
+class PeerKeys;
+
 /// A fault injected into what this node sends to one peer (demo clusters only).
 struct LinkFault {
   bool cut = false;
@@ -107,6 +109,9 @@ class Transport final : public PeerEndpoint {
   /// Connections are TLS from both sides, and only nodes with a certificate of the cluster's
   /// authority are heard. Outlives this; nullptr: plain text. Before Start.
   void SetCredentials(security::Credentials* credentials) { credentials_ = credentials; }
+  /// Both ends of each connection prove which node they are (handshake.h). Outlives this; nullptr:
+  /// every Hello is believed, as before version 13. Before Start.
+  void SetKeys(PeerKeys* keys) { keys_ = keys; }
 
   /// A node of this cluster that is no peer introduces itself: to become one, or to be refused with
   /// the answer.
@@ -114,7 +119,7 @@ class Transport final : public PeerEndpoint {
     on_stranger_ = std::move(handler);
   }
   /// A call that a machine may make which is no node yet, and does not know the cluster's id:
-  /// it names the cluster by `name_id`. `from` is 0.
+  /// it names the cluster by `name_id`. `from` is 0, unless it has proved that it is that node.
   void OnGuest(Method method, CallHandler handler) { on_guest_[method] = std::move(handler); }
   void SetNameId(std::uint64_t name_id) { name_id_ = name_id; }
   /// What a node says of itself when it introduces itself.
@@ -196,11 +201,14 @@ class Transport final : public PeerEndpoint {
     runtime::Address address{};
     std::size_t reactor = 0;  // of the peer; 0: its first
   };
+  /// Introduced, after the handshake. Reads the handshake's frames through `decoder`.
+  runtime::Task<Introduction> Identify(Accepted* connection, net::FrameDecoder* decoder,
+                                       net::Frame frame);
   Introduction Introduced(const net::Frame& frame);
   void Welcome(Accepted* connection, const Introduction& who);
   void NoteRefusal(const runtime::Stream& whose, std::string_view why);
   runtime::Task<void> Refuse(Accepted* connection, Error refusal);
-  runtime::Task<void> ServeGuest(Accepted* connection, net::FrameDecoder* decoder);
+  runtime::Task<void> ServeGuest(Accepted* connection, net::FrameDecoder* decoder, NodeId from);
   void OnRefusal(Peer* peer, std::string_view body);
   void OnPong(NodeId from, std::string_view body);
   std::string PongTo(std::string_view ping);
@@ -242,6 +250,7 @@ class Transport final : public PeerEndpoint {
   const std::uint64_t cluster_id_;
   const Limits limits_;
   security::Credentials* credentials_ = nullptr;
+  PeerKeys* keys_ = nullptr;
   MemberConfig self_info_;
   bool started_ = false;
   bool reached_ = false;  // some peer has responded since this node started

@@ -147,7 +147,8 @@ runtime::Task<void> Transport::Refuse(Accepted* connection, Error refusal) {
   }
 }
 
-runtime::Task<void> Transport::ServeGuest(Accepted* connection, net::FrameDecoder* decoder) {
+runtime::Task<void> Transport::ServeGuest(Accepted* connection, net::FrameDecoder* decoder,
+                                          NodeId from) {
   char bytes[4096];
   for (;;) {
     auto next = decoder->Next();
@@ -159,7 +160,7 @@ runtime::Task<void> Transport::ServeGuest(Accepted* connection, net::FrameDecode
       if (handler == on_guest_.end()) co_return;
       const Instant deadline = world_.Now() + kGuestPatience;
       std::string request(call->body);
-      auto answer = co_await handler->second(NodeId(), std::move(request), deadline);
+      auto answer = co_await handler->second(from, std::move(request), deadline);
       const BufferChain reply = answer ? EncodePeerReply(call->id, BufferChain(std::move(*answer)))
                                        : EncodePeerError(call->id, answer.error());
       BufferChain out;
@@ -250,7 +251,7 @@ runtime::Task<void> Transport::ReadLoop(std::unique_ptr<runtime::Stream> stream)
           who.refusal = std::move(known.error());
         }
         const bool guest = who.kind == Introduction::Kind::kGuest;
-        if (guest) co_return co_await ServeGuest(&connection, &decoder);
+        if (guest) co_return co_await ServeGuest(&connection, &decoder, who.from);
         const bool polite = who.kind == Introduction::Kind::kRefused;
         NoteRefusal(*connection.stream,
                     polite ? Describe(who.refusal) : InfoOf(ErrorCode::kWrongCluster).cause);
