@@ -17,8 +17,8 @@ namespace {
 constexpr std::string_view kNodeEntries[] = {
     "birth",   "births",      "book",   "cells",         "chunk-dirs", "damaged",
     "groups",  "identity",    "jobs",   "joining",       "lanes",      "log-archive",
-    "lost",    "map",         "pbft",   "rebuild-plan",  "rebuilds",   "registers",
-    "removed", "shard-table", "shards", "streams-large", "wal"};
+    "lost",    "map", "node-key", "pbft", "peer-keys",  "rebuild-plan",  "rebuilds",   "registers",
+    "removed", "shard-table", "shards", "streams-large", "vouchers", "wal"};
 
 /// None of these has users' data. Opening RocksDB's lock file a second time would release the lock.
 constexpr std::string_view kPlainNames[] = {"LOCK", "lost+found", "wal.end"};

@@ -29,6 +29,7 @@
 #include "node/feed/map_feed.h"
 #include "node/host/advertised.h"
 #include "node/host/join.h"
+#include "node/host/peer_keys.h"
 #include "node/settings/history_hold.h"
 #include "placement/data_centers.h"
 #include "placement/plan.h"
@@ -263,12 +264,30 @@ runtime::Task<std::string> ControlKeyspace::CatchUpOthers(Instant deadline) {
   co_return fmt::to_string(fmt::join(missing, ", "));
 }
 
+// Any process can pose as a member until the map has its key. A member that has the newest map
+// announces its key at once.
+runtime::Task<std::string> ControlKeyspace::CatchUpWithKeys(Instant deadline) {
+  std::string missing = co_await CatchUpOthers(deadline);
+  if (!missing.empty()) co_return missing;
+  const Instant give_up = world_.Now() + (deadline - world_.Now()) / 2;
+  while (HasFeature(state_.map()->active_version, Feature::kNodeKeys)) {
+    std::vector<std::string> keyless;
+    for (const auto& [id, info] : state_.map()->nodes) {
+      if (info.public_key.empty()) keyless.push_back(info.name);
+    }
+    if (keyless.empty()) break;
+    const bool changed = co_await state_.changed().WaitUntil(give_up);
+    if (!changed) co_return fmt::to_string(fmt::join(keyless, ", "));
+  }
+  co_return std::string();
+}
+
 runtime::Task<Status> ControlKeyspace::ReplaceUsers(access::UsersPtr next, Instant deadline) {
   COT_CO_TRY(co_await AwaitVersion(MinVersionOf(Feature::kUsers), kNoUsersYet, deadline));
   // A node that misses this change and restarts cut off would serve without a login.
   const bool enables = next->enabled && !state_.users()->enabled;
   if (enables) {
-    const std::string missing = co_await CatchUpOthers(deadline);
+    const std::string missing = co_await CatchUpWithKeys(deadline);
     if (!missing.empty()) {
       co_return Fail(ErrorCode::kInvalidArgument,
                      fmt::format("Authentication can be enabled only while all nodes are "
@@ -420,6 +439,12 @@ runtime::Task<Result<std::string>> ControlKeyspace::Admit(std::string body, Inst
                    "Every node of this cluster encrypts its files, so a new node needs "
                    "encryption_key_file or encryption_key_command.");
   }
+  const std::string public_key = info.public_key;
+  if (!HasFeature(state_.map()->active_version, Feature::kNodeKeys)) {
+    info.public_key.clear();
+  } else if (public_key.size() != security::kPublicKeyBytes) {
+    co_return Fail(ErrorCode::kInvalidArgument, "A new node must send its public key.");
+  }
   info.addresses = KnownAt(state_.map()->active_version, std::move(info.addresses));
   command.mutable_add_node()->clear_node();
   ToProto(info, command.mutable_add_node()->mutable_node());
@@ -433,6 +458,9 @@ runtime::Task<Result<std::string>> ControlKeyspace::Admit(std::string body, Inst
   control::JoinReply reply;
   reply.set_node(id->value);
   reply.set_cluster_id(cluster_id_);
+  if (keys_ != nullptr && public_key.size() == security::kPublicKeyBytes) {
+    reply.set_vouchers(keys_->VouchFor(*id, public_key));
+  }
   ToProto(AddressBookOf(*state_.map()), reply.mutable_map());
   co_return reply.SerializeAsString();
 }
@@ -534,6 +562,9 @@ runtime::Task<void> ControlKeyspace::AnnounceLoop() {
       if (!own.failure_domain.empty()) wanted.failure_domain = own.failure_domain;
       wanted.encrypts =
           HasEncryptionKey(config_) && HasFeature(map->active_version, Feature::kEncryptionAtRest);
+      if (keys_ != nullptr && HasFeature(map->active_version, Feature::kNodeKeys)) {
+        wanted.public_key = keys_->public_key();
+      }
       const bool relabeled = !config_.data_center.empty() &&
                              HasFeature(map->active_version, Feature::kTables) &&
                              config_.data_center != placement::DataCenterOf(wanted);

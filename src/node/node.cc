@@ -24,6 +24,7 @@
 #include "node/host/memory.h"
 #include "node/host/move_rate.h"
 #include "node/host/mutants.h"
+#include "node/host/peer_keys.h"
 #include "node/host/scrub_options.h"
 #include "node/host/transport.h"
 #include "node/repair/rebuilder.h"
@@ -66,6 +67,8 @@ struct Node::Parts {
   std::shared_ptr<runtime::Listener> listener;
   NodeIdentity identity;
   std::unique_ptr<KnownBirths> births;
+  std::unique_ptr<PeerKeys> keys;  // null if `config.version` has none
+  bool rebuilds_control = false;
   placement::ClusterMapPtr book;  // what was told when it joined
   std::unique_ptr<storage::Wal> wal;
   std::unique_ptr<LostMemory> lost;
@@ -102,6 +105,7 @@ struct Node::Parts {
   runtime::Task<Status> OpenStorage();
   void SetHandlers();
   runtime::Task<void> FollowLoop();
+  runtime::Task<void> FollowKeys();
   storage::WalOptions WalOptions() const;
   runtime::Task<Status> OpenGroups();
   void ForgetRemovedPeers();
@@ -123,10 +127,11 @@ runtime::Task<Result<std::unique_ptr<Node>>> Node::Open(runtime::World& world, N
 }
 
 void Node::Serve() {
+  if (parts_->keys) parts_->scope.Spawn(parts_->FollowKeys());
   parts_->transport->Start(parts_->listener);
   parts_->groups->Start();
   parts_->feed->Start();
-  parts_->control->Start(nullptr);
+  parts_->control->Start(parts_->keys.get());
   parts_->balancer->Start();
   parts_->scope.Spawn(parts_->FollowLoop());
   parts_->scope.Spawn(parts_->WatchControl());
@@ -137,6 +142,13 @@ runtime::Task<void> Node::AwaitStateOfJoin() {
   while (state.map()->version < parts_->book->version && !parts_->end) {
     const Instant next = world().Now() + kLook;
     co_await state.changed().WaitUntil(next);
+  }
+  while (parts_->rebuilds_control && !parts_->end) {
+    const Status newest = co_await parts_->control->Newest(world().Now() + kReportPatience);
+    if (newest) break;
+    world().log().Warn("node", "serving no clients until the control keyspace is rebuilt: {}",
+                       Describe(newest.error()));
+    co_await runtime::Sleep(world().executor(), kLook);
   }
 }
 
@@ -187,12 +199,22 @@ runtime::Task<Status> Node::Parts::TakeIdentity() {
   const bool planned = RangeContains(names, kRebuildPlanFile);
   if (planned) COT_CO_TRY(co_await ExecuteRebuildPlan(&world, dir));
   if (planned || RangeContains(names, kDamagedDir)) world.Raise(ConditionKind::kRebuilding, {}, {});
+  COT_CO_ASSIGN(rebuilds_control, co_await IsBeingRebuilt(&disk, dir, "shards/0"));
+  if (HasFeature(config.version, Feature::kNodeKeys)) {
+    COT_CO_ASSIGN(keys, co_await PeerKeys::Open(&world, dir, config.id));
+  }
   co_return Ok();
 }
 
 runtime::Task<Result<NodeIdentity>> Node::Parts::Join() {
   config.id = NodeId();
-  COT_CO_ASSIGN(Joined joined, co_await JoinCluster(&world, &config, ""));
+  std::string public_key;
+  if (HasFeature(config.version, Feature::kNodeKeys)) {
+    COT_CO_ASSIGN(const auto key, co_await LoadNodeKey(&world.disk(), config.data_dir));
+    public_key = key.public_key();
+  }
+  COT_CO_ASSIGN(Joined joined, co_await JoinCluster(&world, &config, std::move(public_key)));
+  COT_CO_TRY(co_await WriteVouchers(&world.disk(), config.data_dir, std::move(joined.vouchers)));
   COT_CO_TRY(co_await WriteBook(world.disk(), config.data_dir, std::move(joined.map)));
   NodeIdentity made;
   made.node = joined.id;
@@ -225,7 +247,7 @@ runtime::Task<Result<std::string>> Node::Parts::OnFounding(std::string body) {
       from == config.id || births->Has(from) || identity.cluster_id == NameIdOf(config.cluster);
   if (heard) co_return Fail(ErrorCode::kForgottenNode, fmt::format("node {}", from.value));
   if (!identity.founders.empty()) COT_CO_TRY(SameFounders(identity.founders, asked));
-  // The reply has the cluster's ID, with which a process is heard as a node.
+  // The map has no key for this founder, so nothing shows that the request is its own.
   if (AuthenticationNeedsJoinToken(config, control->users()->enabled)) {
     co_return Fail(ErrorCode::kOtherFounders,
                    "Authentication is enabled, so a new node must join with a token.");
@@ -330,6 +352,7 @@ runtime::Task<Status> Node::Parts::OpenStorage() {
   transport =
       std::make_unique<Transport>(world, config.id, identity.cluster_id, config.members, limits);
   transport->SetCredentials(config.credentials.get());
+  transport->SetKeys(keys.get());
   const MemoryShares shares = SharesOfMemory(config.memory);
   ranges::LimitWriteTrackers(shares.written_spans);
   ranges::LimitDeadSpans(shares.dead_spans);
@@ -441,8 +464,8 @@ void Node::Parts::ForgetRemovedPeers() {
 }
 
 Status Node::Parts::OnStranger(NodeId id) const {
-  // Who knows the cluster's id was taken in. A node that has no map yet must hear of it from
-  // whoever leads by then, be that a newcomer.
+  // It has passed the handshake. A node that has no map yet must hear of it from whoever leads by
+  // then, be that a newcomer.
   if (!WasRemoved(id)) return Ok();
   return Fail(ErrorCode::kRemovedNode, fmt::format("node {}", id.value));
 }
@@ -467,6 +490,15 @@ runtime::Task<void> Node::Parts::WatchControl() {
               std::chrono::duration_cast<std::chrono::seconds>(world.Now() - reached).count()));
     }
     co_await runtime::Sleep(world.executor(), kLook);
+  }
+}
+
+// Apart from FollowLoop, which may be busy for long with opening replicas.
+runtime::Task<void> Node::Parts::FollowKeys() {
+  keys->Follow(book);
+  for (;;) {
+    keys->Follow(control_state.map());
+    co_await control_state.changed().Wait();
   }
 }
 

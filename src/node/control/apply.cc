@@ -201,6 +201,8 @@ ControlOutcome Announce(ClusterMap& map, NodeInfo info) {
   }
   info.name = self->second.name;
   info.draining = self->second.draining;
+  // A node that replays the log may announce itself from a map that has no keys yet.
+  if (info.public_key.empty()) info.public_key = self->second.public_key;
   if (self->second == info) return Unchanged();
   if (auto may = CheckRelabeling(map, info); !may) return {.status = std::move(may)};
   NodeInfo& stored = map.nodes.at(info.id);
@@ -234,10 +236,14 @@ ControlOutcome Apply(ControlData& data, const control::AddNode& command) {
       const bool same = command.token() == 0
                             ? known.peer == info.peer
                             : token != data.tokens.end() && token->second == command.token();
-      if (!same) {
+      // Former members know the tokens, so a repeated join changes nothing of a node with a key.
+      const bool has_key = command.token() != 0 && !known.public_key.empty();
+      if (!same || (has_key && known.public_key != info.public_key)) {
         return Refused(ErrorCode::kInvalidArgument,
                        fmt::format("the cluster has another node named '{}'", info.name));
       }
+      if (has_key) return {.status = Ok(), .node = id, .changed = false};
+      if (info.public_key.empty()) info.public_key = known.public_key;
       info.id = id;
       info.draining = known.draining;
       if (auto may = CheckRelabeling(map, info); !may) return {.status = std::move(may)};

@@ -129,6 +129,8 @@ Status Understands(const control::Command& command, std::uint32_t version) {
             std::ranges::any_of(command.bootstrap().keyspaces(), holds_tables);
   }
   newer = newer || LacksFeatureOfVersion11(command, version);
+  if (!HasFeature(version, Feature::kNodeKeys))
+    newer = newer || !command.add_node().node().public_key().empty();
   if (!HasFeature(version, Feature::kDeadNodes)) newer = newer || command.has_mark_node_dead();
   if (!HasFeature(version, Feature::kIndivisibleShards))
     newer = newer || (command.end_border_work() & kEndsOnlySplit) != 0;

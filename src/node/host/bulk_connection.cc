@@ -5,7 +5,7 @@
 #include <utility>
 
 #include "base/assert.h"
-#include "net/frame.h"
+#include "node/host/handshake.h"
 #include "security/credentials.h"
 
 namespace coterie::node {
@@ -22,10 +22,6 @@ BulkConnection::BulkConnection(runtime::World& world, Options options)
       options_(std::move(options)),
       charge_(world.memory().Charge(runtime::MemoryConsumer::kReplication)),
       wake_(world.executor()) {
-  std::string hello;
-  net::EncodeFrame({.type = static_cast<std::uint16_t>(FrameType::kBulkHello)}, options_.hello,
-                   hello);
-  Push(BufferChain(std::move(hello)));
   scope_.Spawn(Run());
 }
 
@@ -45,8 +41,12 @@ runtime::Task<void> BulkConnection::Run() {
   bool idle = false;
   if (connected) {
     stream_ = std::move(*connected);
-    reader_.Spawn(WatchForClose());
-    idle = co_await WriteUntilIdle();
+    Greeting greeting{.type = FrameType::kBulkHello, .hello = options_.hello};
+    const auto greeted = co_await Greet(&world_, options_.keys, &stream_, std::move(greeting));
+    if (greeted && !IsRefusal(*greeted)) {
+      reader_.Spawn(WatchForClose());
+      idle = co_await WriteUntilIdle();
+    }
   }
   closed_ = true;
   reader_.Cancel();

@@ -10,6 +10,7 @@
 #include "node/control/codec.h"
 #include "node/host/advertised.h"
 #include "node/host/call_codec.h"
+#include "node/host/handshake.h"
 #include "node/host/peer_types.h"
 #include "node/host/summed_text.h"
 #include "resilience/backoff.h"
@@ -35,8 +36,16 @@ placement::DoorAddresses TextsOf(const DoorAddresses& addresses) {
   return texts;
 }
 
-void PutFrame(std::string& out, FrameType type, std::string_view body) {
-  net::EncodeFrame({.type = static_cast<std::uint16_t>(type)}, body, out);
+Result<std::string> ReplyToGuestIn(const net::Frame& frame) {
+  if (frame.type == static_cast<std::uint16_t>(FrameType::kRefusal)) {
+    peer::Refusal refusal;
+    if (!refusal.ParseFromString(std::string(frame.body))) return Fail(ErrorCode::kMalformed);
+    return Fail(static_cast<ErrorCode>(refusal.error()), refusal.message());
+  }
+  const auto reply = DecodePeerReply(frame.body);
+  if (!reply) return Fail(ErrorCode::kMalformed);
+  if (!reply->body) return std::unexpected(reply->body.error());
+  return std::string(*reply->body);
 }
 }  // namespace
 
@@ -92,7 +101,7 @@ runtime::Task<Result<std::uint64_t>> DrawnToken(runtime::World* world, std::stri
 
 runtime::Task<Result<std::string>> AskAsGuest(runtime::World* world, runtime::Address to,
                                               const NodeConfig* config, Method method,
-                                              std::string body, PeerKeys* /*keys*/) {
+                                              std::string body, PeerKeys* keys) {
   COT_CO_ASSIGN(auto stream,
                 co_await security::Connect(world, to, kConnectTimeout, config->credentials.get()));
   peer::Hello hello;
@@ -102,26 +111,18 @@ runtime::Task<Result<std::string>> AskAsGuest(runtime::World* world, runtime::Ad
   call.set_method(static_cast<std::uint32_t>(method));
   call.set_body(std::move(body));
   std::string out;
-  PutFrame(out, FrameType::kHello, hello.SerializeAsString());
-  PutFrame(out, FrameType::kCall, call.SerializeAsString());
+  net::EncodeFrame({.type = static_cast<std::uint16_t>(FrameType::kCall)}, call.SerializeAsString(),
+                   out);
+  Greeting greeting{.hello = hello.SerializeAsString(), .guest_call = out};
+  COT_CO_ASSIGN(const auto early, co_await Greet(world, keys, &stream, std::move(greeting)));
+  if (early) co_return ReplyToGuestIn(*early);
   COT_CO_TRY(co_await stream->Write(std::move(out)));
   net::FrameDecoder decoder;
   std::string bytes(4096, '\0');
   for (;;) {
     auto next = decoder.Next();
     if (!next) co_return std::unexpected(std::move(next.error()));
-    if (*next && (*next)->type == static_cast<std::uint16_t>(FrameType::kRefusal)) {
-      peer::Refusal refusal;
-      if (!refusal.ParseFromString(std::string((*next)->body)))
-        co_return Fail(ErrorCode::kMalformed);
-      co_return Fail(static_cast<ErrorCode>(refusal.error()), refusal.message());
-    }
-    if (*next) {
-      const auto reply = DecodePeerReply((*next)->body);
-      if (!reply) co_return Fail(ErrorCode::kMalformed);
-      if (!reply->body) co_return std::unexpected(reply->body.error());
-      co_return std::string(*reply->body);
-    }
+    if (*next) co_return ReplyToGuestIn(**next);
     COT_CO_ASSIGN(const std::size_t read, co_await stream->Read(bytes));
     if (read == 0) co_return FailUnknown(ErrorCode::kConnectionClosed);
     decoder.Feed(std::string_view(bytes.data(), read));

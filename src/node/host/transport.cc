@@ -5,6 +5,7 @@
 
 #include "base/assert.h"
 #include "coterie/peer.pb.h"
+#include "node/host/handshake.h"
 #include "node/host/mutants.h"
 #include "node/host/transport_connections.h"
 #include "placement/cluster_map.h"
@@ -141,6 +142,36 @@ void Transport::Dial(Peer& peer) {
   peer.loop.Spawn(ConnectLoop(&peer));
 }
 
+runtime::Task<Transport::Peer::Attempt> Transport::Peer::Connect(Transport* owner,
+                                                                 runtime::Address to) {
+  BulkConnection::Options options{.address = to,
+                                  .credentials = owner->CredentialsFor(*this),
+                                  .keys = owner->keys_,
+                                  .hello = Hello(*owner)};
+  runtime::World* const world = &owner->world_;
+  auto opened = co_await security::Connect(world, to, kConnectTimeout, options.credentials);
+  if (!opened) {
+    ++address_index;
+    owner->NoteUnconnected(*this, opened.error());
+    co_return Attempt::kFailed;
+  }
+  Greeting greeting{.hello = options.hello};
+  const auto reply = co_await Greet(world, options.keys, &*opened, std::move(greeting));
+  refused = !reply && reply.error().code == ErrorCode::kUntrusted;
+  if (!reply) {
+    owner->NoteUnconnected(*this, reply.error());
+  } else if (IsRefusal(*reply)) {
+    owner->OnRefusal(this, (*reply)->body);
+  } else {
+    stream = std::move(*opened);
+    bulk_options = std::move(options);
+    co_return Attempt::kOpened;
+  }
+  // A peer that asks for TLS is at the right address.
+  if (!reply || refused) ++address_index;
+  co_return refused ? Attempt::kRefused : Attempt::kFailed;
+}
+
 runtime::Task<void> Transport::ConnectLoop(Peer* peer) {
   // Connecting may fail at once, and the sender of the first frame must have returned by then.
   if (sparse()) co_await runtime::Yield(world_.executor());
@@ -149,18 +180,14 @@ runtime::Task<void> Transport::ConnectLoop(Peer* peer) {
     const std::vector<runtime::Address> addresses =
         peer->Addresses(failures >= kFailuresBeforeGuessing && !reached_);
     const runtime::Address to = addresses[peer->address_index % addresses.size()];
-    auto connected =
-        co_await security::Connect(&world_, to, kConnectTimeout, CredentialsFor(*peer));
-    if (!connected) {
-      ++peer->address_index;
-      NoteUnconnected(*peer, connected.error());
+    const Peer::Attempt attempt = co_await peer->Connect(this, to);
+    if (attempt != Peer::Attempt::kOpened) {
       OnDialFailed(*peer);
-      co_await runtime::Sleep(world_.executor(), backoff.Next());
+      const bool refused = attempt == Peer::Attempt::kRefused;
+      const Duration pause = refused ? resilience::kBackgroundRetry.max_backoff : backoff.Next();
+      co_await runtime::Sleep(world_.executor(), pause);
       continue;
     }
-    peer->stream = std::move(*connected);
-    peer->bulk_options = {
-        .address = to, .credentials = CredentialsFor(*peer), .hello = peer->Hello(*this)};
     const bool idle = co_await RunConnection(peer);
     // A proxy takes connections for a machine that is gone, too, and ends them at once.
     if (peer->spoke) {
@@ -189,8 +216,6 @@ runtime::Task<bool> Transport::RunConnection(Peer* peer) {
   peer->spoke = false;
   peer->pings_unanswered = 0;
   runtime::Prioritize(*peer->stream);
-  peer->queue.PushFront({.type = static_cast<std::uint16_t>(FrameType::kHello)},
-                        peer->bulk_options.hello);
   MarkCallsSent(id);
   SharePeer(id);
   peer->reader.Spawn(ReadUntilClosed(peer));

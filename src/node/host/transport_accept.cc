@@ -6,6 +6,7 @@
 #include "base/assert.h"
 #include "coterie/peer.pb.h"
 #include "node/host/call_codec.h"
+#include "node/host/handshake.h"
 #include "node/host/reactors.h"
 #include "node/host/transport_connections.h"
 #include "resilience/backoff.h"
@@ -26,6 +27,16 @@ std::string PongFrame(std::string_view body) {
   std::string frame;
   net::EncodeFrame({.type = static_cast<std::uint16_t>(FrameType::kPong)}, body, frame);
   return frame;
+}
+
+std::optional<peer::Hello> HelloIn(const net::Frame& frame) {
+  peer::Hello hello;
+  const auto type = static_cast<FrameType>(frame.type);
+  const bool of_reactor = type == FrameType::kReactorHello;
+  if (type != FrameType::kHello && type != FrameType::kBulkHello && !of_reactor) return {};
+  if (!hello.ParseFromArray(frame.body.data(), static_cast<int>(frame.body.size()))) return {};
+  if (of_reactor != (hello.reactor() != 0) || hello.reactor() >= kReactorIndexes) return {};
+  return hello;
 }
 }  // namespace
 
@@ -76,14 +87,27 @@ runtime::Task<bool> Transport::Know(Accepted* connection) {
   co_return known.has_value();
 }
 
+runtime::Task<Transport::Introduction> Transport::Identify(Accepted* connection,
+                                                           net::FrameDecoder* decoder,
+                                                           net::Frame frame) {
+  const std::optional<peer::Hello> hello = HelloIn(frame);
+  if (!hello) co_return Introduction();
+  const bool guest = hello->from() == 0 && hello->to() == 0;
+  const bool for_this_node = guest ? hello->cluster_id() == name_id_
+                                   : hello->cluster_id() == cluster_id_ && hello->to() == self_.value;
+  if (keys_ == nullptr || !for_this_node) co_return Introduced(frame);
+  // This comes first, since Introduced makes a peer of a node that it does not know. Nothing counts
+  // as heard meanwhile, so CloseWhenSilent limits the time.
+  auto proved = co_await Challenge(keys_, &connection->stream, decoder, std::string(frame.body));
+  if (!proved) co_return Introduction{.kind = Introduction::Kind::kRefused, .refusal = proved.error()};
+  Introduction who = Introduced(frame);
+  if (guest) who.from = *proved;
+  co_return who;
+}
+
 Transport::Introduction Transport::Introduced(const net::Frame& frame) {
   using Kind = Introduction::Kind;
-  peer::Hello hello;
-  const auto type = static_cast<FrameType>(frame.type);
-  const bool of_reactor = type == FrameType::kReactorHello;
-  if (type != FrameType::kHello && type != FrameType::kBulkHello && !of_reactor) return {};
-  if (!hello.ParseFromArray(frame.body.data(), static_cast<int>(frame.body.size()))) return {};
-  if (of_reactor != (hello.reactor() != 0) || hello.reactor() >= kReactorIndexes) return {};
+  const peer::Hello hello = HelloIn(frame).value_or(peer::Hello());
   const NodeId from(hello.from());
   if (from == NodeId() && hello.to() == 0) {
     if (hello.cluster_id() == name_id_ && !on_guest_.empty()) return {.kind = Kind::kGuest};
@@ -231,7 +255,7 @@ runtime::Task<void> Transport::ReadLoop(std::unique_ptr<runtime::Stream> stream)
       const auto type = static_cast<FrameType>(frame.type);
       if (connection.from == NodeId()) {
         connection.bulk = type == FrameType::kBulkHello;
-        Introduction who = Introduced(frame);
+        Introduction who = co_await Identify(&connection, &decoder, std::move(frame));
         if (who.kind == Introduction::Kind::kPeer) {
           connection.stranger.Leave();
           decoder.TrustSender();

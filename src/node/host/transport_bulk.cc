@@ -3,6 +3,7 @@
 #include <utility>
 
 #include "coterie/peer.pb.h"
+#include "node/host/handshake.h"
 #include "node/host/transport_connections.h"
 #include "security/credentials.h"
 
@@ -18,6 +19,7 @@ BulkConnection::Options Transport::Peer::ConnectOptions(const Transport& owner) 
   const std::vector<runtime::Address> addresses = Addresses(/*guess=*/false);
   return {.address = addresses[address_index % addresses.size()],
           .credentials = owner.CredentialsFor(*this),
+          .keys = owner.keys_,
           .hello = Hello(owner)};
 }
 
@@ -70,12 +72,12 @@ runtime::Task<Result<std::unique_ptr<runtime::Stream>>> Transport::OpenStream(No
   peer::Hello hello;
   hello.ParseFromString(as_main.hello);
   hello.set_method(static_cast<std::uint32_t>(method));
-  std::string frame;
-  net::EncodeFrame({.type = static_cast<std::uint16_t>(FrameType::kBulkHello)},
-                   hello.SerializeAsString(), frame);
+  Greeting greeting{.type = FrameType::kBulkHello, .hello = hello.SerializeAsString()};
   COT_CO_ASSIGN(auto stream, co_await security::Connect(&world_, as_main.address, kTimeout,
                                                         as_main.credentials));
-  COT_CO_TRY(co_await stream->Write(std::move(frame)));
+  const auto greeted = co_await Greet(&world_, keys_, &stream, std::move(greeting));
+  if (!greeted || IsRefusal(*greeted)) co_return Fail(ErrorCode::kConnectFailed);
+  if (*greeted) co_return stream;  // an earlier release, whose byte Greet has read
   // Nothing is sent before the peer's one byte, so that nothing stays behind in its frame decoder.
   // A refusal is longer.
   char reply[2];

@@ -32,6 +32,9 @@ struct Transport::Peer {
   /// How to open a further connection to it: as `stream` was opened, or would be.
   BulkConnection::Options ConnectOptions(const Transport& owner) const;
   std::string Hello(const Transport& owner) const;
+  enum class Attempt : std::uint8_t { kOpened, kFailed, kRefused };
+  /// Opens `stream` and does the handshake.
+  runtime::Task<Attempt> Connect(Transport* owner, runtime::Address to);
   /// Whether a frame can be queued for it. In a large cluster this opens the connection.
   bool Acquire(Transport& owner);
   Traffic& CountersIn(Transport& owner) { return owner.sparse() ? owner.total_ : traffic; }

@@ -3,6 +3,7 @@
 #include <utility>
 
 #include "coterie/peer.pb.h"
+#include "node/host/handshake.h"
 #include "node/host/reactor_transport.h"
 #include "node/host/shard_locator.h"
 #include "node/host/transport_connections.h"
@@ -49,13 +50,12 @@ runtime::Task<Result<std::unique_ptr<runtime::MovingStream>>> Transport::Connect
   peer::Hello hello;
   hello.ParseFromString(as_main.hello);
   hello.set_reactor(static_cast<std::uint32_t>(reactor));
-  std::string frame;
-  net::EncodeFrame({.type = static_cast<std::uint16_t>(FrameType::kReactorHello)},
-                   hello.SerializeAsString(), frame);
+  Greeting greeting{.type = FrameType::kReactorHello, .hello = hello.SerializeAsString()};
   COT_CO_ASSIGN(auto stream,
                 co_await security::Connect(&world(), as_main.address, kReactorConnectTimeout,
                                            as_main.credentials));
-  COT_CO_TRY(co_await stream->Write(std::move(frame)));
+  COT_CO_ASSIGN(const auto reply, co_await Greet(&world(), keys_, &stream, std::move(greeting)));
+  if (IsRefusal(reply)) co_return Fail(ErrorCode::kConnectFailed);
   auto moving = runtime::Depart(&stream, world(), locator()->reactor(reactor).lane->world());
   if (moving == nullptr) co_return Fail(ErrorCode::kConnectionClosed);
   co_return moving;

@@ -190,4 +190,17 @@ Task<Status> ExecuteRebuildPlan(runtime::World* world, std::string data_dir) {
   co_return co_await disk.SyncDir(data_dir);
 }
 
+Task<Result<bool>> IsBeingRebuilt(runtime::Disk* disk, std::string data_dir, std::string store) {
+  const std::string damaged = data_dir + "/" + kDamagedDir;
+  COT_CO_ASSIGN(const bool rebuilding, co_await disk->Exists(damaged));
+  if (!rebuilding) co_return false;
+  COT_CO_ASSIGN(const auto plans, co_await disk->List(damaged));
+  for (const std::string& plan : plans) {
+    COT_CO_ASSIGN(const bool moved,
+                  co_await disk->Exists(fmt::format("{}/{}/{}", damaged, plan, store)));
+    if (moved) co_return true;
+  }
+  co_return false;
+}
+
 }  // namespace coterie::node

@@ -9,6 +9,7 @@
 #include "node/control/state.h"
 #include "node/host/identity.h"
 #include "node/host/join.h"
+#include "node/host/peer_keys.h"
 #include "node/repair/rebuilder.h"
 #include "runtime/sync.h"
 #include "security/credentials.h"
@@ -65,6 +66,10 @@ Task<Status> PlanRebuildAsGuest(runtime::World* world, NodeConfig config, Stores
     COT_CO_ASSIGN(config.credentials, co_await security::Credentials::Load(world, config.security,
                                                                            security::Role::kNode));
   }
+  std::unique_ptr<PeerKeys> keys;
+  if (HasFeature(config.version, Feature::kNodeKeys)) {
+    COT_CO_ASSIGN(keys, co_await PeerKeys::Open(world, config.data_dir, identity->node));
+  }
   std::string request;
   PutVarint(request, identity->cluster_id);
   PutVarint(request, identity->node.value);
@@ -72,9 +77,9 @@ Task<Status> PlanRebuildAsGuest(runtime::World* world, NodeConfig config, Stores
   const Instant give_up = world->Now() + kApprovalTimeout;
   std::string loss;
   for (std::size_t i = 0;; ++i) {
+    const runtime::Address& to = others[i % others.size()];
     const auto approved = co_await runtime::WithDeadline(
-        world->executor(),
-        AskAsGuest(world, others[i % others.size()], &config, Method::kRebuild, request),
+        world->executor(), AskAsGuest(world, to, &config, Method::kRebuild, request, keys.get()),
         world->Now() + kRequestTimeout);
     if (approved && *approved) {
       loss = **approved;

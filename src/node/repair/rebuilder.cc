@@ -92,8 +92,8 @@ Rebuilder::Rebuilder(Host host)
       })) {
   host_.transport.OnCall(Method::kRebuild,
                          [this](NodeId, const std::string&, Instant) { return OnAskedAsSource(); });
-  host_.transport.OnGuest(Method::kRebuild, [this](NodeId, std::string body, Instant deadline) {
-    return OnAskedToApprove(std::move(body), deadline);
+  host_.transport.OnGuest(Method::kRebuild, [this](NodeId from, std::string body, Instant deadline) {
+    return OnAskedToApprove(from, std::move(body), deadline);
   });
   scope_.Spawn(WatchForDamage());
   if (host_.world.conditions().Holds(ConditionKind::kRebuilding)) scope_.Spawn(FinishRebuild());
@@ -171,13 +171,20 @@ Task<Result<std::string>> Rebuilder::OnAskedAsSource() {
   co_return std::string();
 }
 
-Task<Result<std::string>> Rebuilder::OnAskedToApprove(std::string body, Instant deadline) {
+Task<Result<std::string>> Rebuilder::OnAskedToApprove(NodeId from, std::string body,
+                                                      Instant deadline) {
   VarintReader in(body);
   const std::uint64_t cluster = in.Varint();
   const NodeId node(in.Varint32());
   const std::vector<std::string> stores = in.List([&in] { return in.Bytes(); });
   if (!in.ok()) co_return Fail(ErrorCode::kMalformed, "a request to rebuild");
   if (cluster != host_.cluster_id) co_return Fail(ErrorCode::kWrongCluster);
+  const placement::ClusterMapPtr map = host_.control.map();
+  const auto member = map->nodes.find(node);
+  const bool keyless = member != map->nodes.end() && member->second.public_key.empty();
+  if (from != node && !keyless) {
+    co_return Fail(ErrorCode::kUntrusted, "Only a node itself may ask to be rebuilt.");
+  }
   const Stores damaged(stores.begin(), stores.end());
   COT_CO_TRY(co_await Approve(node, damaged, deadline));
   // A node that cannot start hands over nothing.

@@ -42,7 +42,8 @@ class Rebuilder {
   runtime::Task<Status> Approve(NodeId node, Stores stores, Instant deadline);
   runtime::Task<void> AskSource(NodeId source, std::string name, Instant deadline, Status* verdict);
   runtime::Task<Result<std::string>> OnAskedAsSource();
-  runtime::Task<Result<std::string>> OnAskedToApprove(std::string body, Instant deadline);
+  runtime::Task<Result<std::string>> OnAskedToApprove(NodeId from, std::string body,
+                                                      Instant deadline);
 
   const Host host_;
   std::vector<std::uint64_t> rebuild_times_;
