@@ -66,7 +66,6 @@ std::string CommonDatabaseRecord(const std::string& earlier, const std::string& 
   record.set_admits_public(record.admits_public() && other.admits_public());
   record.set_is_template(record.is_template() && other.is_template());
   record.set_refuses_connections(record.refuses_connections() || other.refuses_connections());
-  record.set_row_security(record.row_security() || other.row_security());
   return record.SerializeAsString();
 }
 
