@@ -144,7 +144,7 @@ public class Software {
       expect(rows(meta.getFunctionColumns(null, "m", "f", "%"), "COLUMN_NAME").containsAll(List.of("n", "half")), "true");
       expect(rows(meta.getProcedures(null, "m", "%"), "PROCEDURE_NAME"), "[]");
       expect(rows(meta.getUDTs(null, "m", "%", null), "TYPE_NAME").stream().sorted().toList(), "[child, parent]");
-      expect(rows(meta.getTablePrivileges(null, "m", "child"), "GRANTEE", "PRIVILEGE").contains("postgres:SELECT"), "true");
+      expect(rows(meta.getTablePrivileges(null, "m", "child"), "GRANTEE", "PRIVILEGE").contains("app:SELECT"), "true");
       expect(rows(meta.getColumnPrivileges(null, "m", "child", "id"), "PRIVILEGE").contains("UPDATE"), "true");
       expect(rows(meta.getTypeInfo(), "TYPE_NAME", "DATA_TYPE").containsAll(List.of("int4:4", "_int4:2003")), "true");
       expect(connection.createStatement().executeQuery("SELECT id FROM m.child").getMetaData().isAutoIncrement(1), "true");
