@@ -15,10 +15,10 @@ namespace {
 /// files. Operators keep their own files there too, such as certificates, which must stay as they
 /// are. test/security/e2e_encryption.py fails if a node writes a file that is missing here.
 constexpr std::string_view kNodeEntries[] = {
-    "birth",   "births",      "book",   "cells",         "chunk-dirs", "damaged",
-    "groups",  "identity",    "jobs",   "joining",       "lanes",      "log-archive",
-    "lost",    "map", "node-key", "pbft", "peer-keys",  "rebuild-plan",  "rebuilds",   "registers",
-    "removed", "shard-table", "shards", "streams-large", "vouchers", "wal"};
+    "birth",       "births", "book",          "cells",        "chunk-dirs",  "damaged",   "groups",
+    "identity",    "jobs",   "joining",       "lanes",        "log-archive", "lost",      "map",
+    "node-key",    "pbft",   "peer-keys",     "rebuild-plan", "rebuilds",    "registers", "removed",
+    "shard-table", "shards", "streams-large", "vouchers",     "wal"};
 
 /// None of these has users' data. Opening RocksDB's lock file a second time would release the lock.
 constexpr std::string_view kPlainNames[] = {"LOCK", "lost+found", "wal.end"};

@@ -151,8 +151,9 @@ runtime::Task<Result<NodeId>> Challenge(PeerKeys* keys, StreamPtr* stream,
   }
   const std::string nonce = security::RandomBytes(kNonceBytes);
   const peer::Proof ours = keys->Prove(Transcript("acceptor", nonce, hello_body));
-  COT_CO_TRY(co_await (*stream)->Write(HandshakeFrame(FrameType::kChallenge, nonce) +
-                                       HandshakeFrame(FrameType::kProof, ours.SerializeAsString())));
+  COT_CO_TRY(
+      co_await (*stream)->Write(HandshakeFrame(FrameType::kChallenge, nonce) +
+                                HandshakeFrame(FrameType::kProof, ours.SerializeAsString())));
   COT_CO_ASSIGN(net::Frame frame,
                 co_await ReadHandshakeFrame(stream->get(), decoder, /*or_byte=*/false));
   if (!HasType(frame, FrameType::kProof)) {  // it is the probe

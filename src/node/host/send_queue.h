@@ -23,13 +23,6 @@ class SendQueue {
     net::EncodeFrame(head, body, frames_);
     Count();
   }
-  void PushFront(const net::FrameHead& head, std::string_view body) {
-    BufferChain all;
-    net::EncodeFrame(head, {.first = body}, all);
-    all.Append(frames_);
-    frames_ = std::move(all);
-    Count();
-  }
   /// Takes all frames for one write. They count until Written or Clear.
   BufferChain Take() {
     writing_ = frames_.size();

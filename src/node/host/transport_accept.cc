@@ -93,13 +93,15 @@ runtime::Task<Transport::Introduction> Transport::Identify(Accepted* connection,
   const std::optional<peer::Hello> hello = HelloIn(frame);
   if (!hello) co_return Introduction();
   const bool guest = hello->from() == 0 && hello->to() == 0;
-  const bool for_this_node = guest ? hello->cluster_id() == name_id_
-                                   : hello->cluster_id() == cluster_id_ && hello->to() == self_.value;
+  const bool for_this_node = guest
+                                 ? hello->cluster_id() == name_id_
+                                 : hello->cluster_id() == cluster_id_ && hello->to() == self_.value;
   if (keys_ == nullptr || !for_this_node) co_return Introduced(frame);
   // This comes first, since Introduced makes a peer of a node that it does not know. Nothing counts
   // as heard meanwhile, so CloseWhenSilent limits the time.
   auto proved = co_await Challenge(keys_, &connection->stream, decoder, std::string(frame.body));
-  if (!proved) co_return Introduction{.kind = Introduction::Kind::kRefused, .refusal = proved.error()};
+  if (!proved)
+    co_return Introduction{.kind = Introduction::Kind::kRefused, .refusal = proved.error()};
   Introduction who = Introduced(frame);
   if (guest) who.from = *proved;
   co_return who;
@@ -274,6 +276,7 @@ runtime::Task<void> Transport::ReadLoop(std::unique_ptr<runtime::Stream> stream)
           who.kind = Introduction::Kind::kRefused;
           who.refusal = std::move(known.error());
         }
+        if (who.refusal.code == ErrorCode::kConnectionClosed) co_return;  // during the handshake
         const bool guest = who.kind == Introduction::Kind::kGuest;
         if (guest) co_return co_await ServeGuest(&connection, &decoder, who.from);
         const bool polite = who.kind == Introduction::Kind::kRefused;

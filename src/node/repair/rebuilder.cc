@@ -92,9 +92,10 @@ Rebuilder::Rebuilder(Host host)
       })) {
   host_.transport.OnCall(Method::kRebuild,
                          [this](NodeId, const std::string&, Instant) { return OnAskedAsSource(); });
-  host_.transport.OnGuest(Method::kRebuild, [this](NodeId from, std::string body, Instant deadline) {
-    return OnAskedToApprove(from, std::move(body), deadline);
-  });
+  host_.transport.OnGuest(Method::kRebuild,
+                          [this](NodeId from, std::string body, Instant deadline) {
+                            return OnAskedToApprove(from, std::move(body), deadline);
+                          });
   scope_.Spawn(WatchForDamage());
   if (host_.world.conditions().Holds(ConditionKind::kRebuilding)) scope_.Spawn(FinishRebuild());
 }
