@@ -13,7 +13,7 @@ coterie_test(node_test
   DEPS coterie_node coterie_runtime_sim coterie_storage_testing)
 coterie_test(node_transport_priority_test ALONE SOURCES host/transport_priority_test.cc DEPS coterie_node_host coterie_runtime_real)
 coterie_test(node_lost_log_test
-  SOURCES ordered/lost_log_test.cc repair/rebuild_sim_test.cc
+  SOURCES host/peer_keys_sim_test.cc ordered/lost_log_test.cc repair/rebuild_sim_test.cc
   DEPS coterie_node coterie_runtime_sim)
 
 coterie_test(node_mutants_test SOURCES ordered/catch_up_mutants_test.cc

@@ -1,12 +1,18 @@
 #!/usr/bin/env python3
-"""Authentication covers every node: it is not enabled while one is away, and without certificates a new one needs a token."""
+"""Authentication covers every node: it is not enabled while one is away, a new one needs a token, and a member its key."""
 
 import re
+import socket
+import struct
 import subprocess
 
 from demo_cluster import BINARY, NETWORK, DemoCluster, claim, does, main, run, wait_for
+from protocols.kafka.kafka_wire import crc32c
 
 LOGIN = {"COTERIE_USER": "root", "COTERIE_PASSWORD": "secret"}
+# Of src/node/host/peer_types.h and src/base/error_table.inc.
+HELLO, PING, REFUSAL, BULK_HELLO, CHALLENGE, PROOF = 1, 5, 11, 13, 25, 26
+UNTRUSTED = 3008
 
 
 def add_root(demo):
@@ -66,5 +72,57 @@ def joining_needs_a_token():
                     node.kill()
 
 
+def varint(number):
+    return bytes([number]) if number < 128 else bytes([number & 127 | 128]) + varint(number >> 7)
+
+
+def message(fields):
+    """A protobuf message of numbers and bytes, by field number."""
+    return b"".join(
+        varint(number << 3) + varint(value) if isinstance(value, int) else varint(number << 3 | 2) + varint(len(value)) + value
+        for number, value in fields.items()
+    )
+
+
+def frame(kind, body=b""):
+    length, rest = struct.pack("<I", len(body)), struct.pack("<BBHQI", 1, 0, kind, 0, 0) + body
+    return length + struct.pack("<I", crc32c(length + rest)) + rest
+
+
+def read_frame(incoming):
+    length, kind = struct.unpack("<I6xH12x", incoming.read(24))
+    return kind, incoming.read(length)
+
+
+def connect_as(demo, cluster_id, node, kind, handshake):
+    """Claims to be `node` on n1's peer port. Returns the response to a ping."""
+    fields = {2: node, 3: 1, 5: f"{NETWORK}.44:7071".encode(), 7: 13} | ({10: bytes(32)} if handshake else {})
+    hello = b"\x09" + struct.pack("<Q", cluster_id) + message(fields)
+    with socket.create_connection((demo.nodes["n1"]["address"], 7071), timeout=60) as connection, connection.makefile("rb") as incoming:
+        connection.sendall(frame(kind, hello) + frame(PING))
+        if handshake:
+            claim(read_frame(incoming)[0] == CHALLENGE, "the node sends a challenge")
+            # Its own proof is the best that a client without a key has. Field 1, the node, is replaced.
+            connection.sendall(frame(PROOF, read_frame(incoming)[1] + message({1: node})) + frame(PING))
+        return read_frame(incoming)
+
+
+def the_cluster_id_makes_no_member():
+    with DemoCluster(environment={"COTERIE_REACTORS": "2"}) as demo:
+        cluster_id = demo.etcdctl("get", "key", "-w", "json").json()["header"]["cluster_id"]
+        add_root(demo)
+        does(demo, "auth", "enable")
+        demo.environment.update(LOGIN)
+        for node in (2, 99):
+            for kind in (HELLO, BULK_HELLO):
+                for handshake in (False, True):
+                    response, body = connect_as(demo, cluster_id, node, kind, handshake)
+                    claim(response == REFUSAL and body.startswith(message({1: UNTRUSTED})), "a client without a key is refused", body)
+        does(demo, "fault", "kill", "n2")
+        does(demo, "fault", "restart", "n2")
+        does(demo, "status", "--wait", "healthy")
+        demo.done("--user=root:secret", "put", "key", "value", at=["n2"])
+
+
 if __name__ == "__main__":
-    main(enabling_needs_every_node, joining_needs_a_token)
+    main(enabling_needs_every_node, joining_needs_a_token, the_cluster_id_makes_no_member)

@@ -1,5 +1,6 @@
 // What each command does to the cluster map, and what it refuses.
 
+#include "base/feature.h"
 #include "node/control/apply.h"
 
 #include <gtest/gtest.h>
@@ -204,6 +205,25 @@ TEST_F(ControlApply, OneIdAMachine) {
   EXPECT_EQ(CodeOf(stolen), ErrorCode::kInvalidArgument);
   ASSERT_TRUE(Do(Remove(4)).status.has_value());
   EXPECT_EQ(Do(Add("n4", 78)).node, NodeId(5));
+}
+
+// Neither a repeated join nor an announcement from an old map takes a node's key away.
+TEST_F(ControlApply, ANodeKeepsItsKey) {
+  data_.map.active_version = MinVersionOf(Feature::kNodeKeys);
+  control::Command join = Add("n4", 77);
+  control::Node* const node = join.mutable_add_node()->mutable_node();
+  node->set_public_key("own");
+  ASSERT_TRUE(Do(join).changed);
+  node->set_peer("10.0.9.9:7071");
+  const ControlOutcome repeated = Do(join);
+  EXPECT_EQ(repeated.node, NodeId(4));
+  EXPECT_FALSE(repeated.changed);
+  node->set_public_key("other");
+  EXPECT_EQ(CodeOf(join), ErrorCode::kInvalidArgument);
+  node->set_id(4);
+  node->clear_public_key();
+  EXPECT_TRUE(Do(join).changed);
+  EXPECT_EQ(data_.map.nodes.at(NodeId(4)).public_key, "own");
 }
 
 // Up to five vote, and those who do keep it; a place that becomes free is taken by another node.
