@@ -79,8 +79,10 @@ peer::Proof UnprovedClaim(std::uint64_t node) {
 // The transport ends its own connections with a removed node, but not those that it hands over.
 Status AcceptClaim(PeerKeys& keys, const peer::Hello& hello, peer::Proof claim, StreamPtr& stream) {
   COT_TRY(keys.Check(claim));
-  if (keys.IsConfirmed(claim) && hello.method() == 0) return Ok();
-  stream = std::make_unique<RevocableStream>(std::move(stream), keys.Watch(std::move(claim)));
+  const bool handed_over = hello.method() != 0;
+  if (keys.IsConfirmed(claim) && !handed_over) return Ok();
+  PeerKeys::Revoked revoked = keys.Watch(std::move(claim), /*ends_at_removal=*/handed_over);
+  stream = std::make_unique<RevocableStream>(std::move(stream), std::move(revoked));
   return Ok();
 }
 

@@ -212,10 +212,11 @@ bool PeerKeys::IsVouchedFor(const peer::Proof& claim) const {
   return key != nullptr && node == claim.node() && *key == claim.public_key();
 }
 
-PeerKeys::Revoked PeerKeys::Watch(peer::Proof claim) {
+PeerKeys::Revoked PeerKeys::Watch(peer::Proof claim, bool ends_at_removal) {
   std::erase_if(watched_, [](const Watched& one) { return one.revoked.expired(); });
   auto revoked = std::make_shared<std::atomic<bool>>(false);
-  watched_.push_back({.claim = std::move(claim), .revoked = revoked});
+  watched_.push_back(
+      {.claim = std::move(claim), .ends_at_removal = ends_at_removal, .revoked = revoked});
   return revoked;
 }
 
@@ -223,7 +224,8 @@ void PeerKeys::RevokeContradicted() {
   for (const Watched& one : watched_) {
     const auto revoked = one.revoked.lock();
     if (revoked == nullptr) continue;
-    if (!Check(one.claim) || removed_.contains(NodeId(one.claim.node()))) *revoked = true;
+    const bool removed = one.ends_at_removal && removed_.contains(NodeId(one.claim.node()));
+    if (removed || !Check(one.claim)) *revoked = true;
   }
 }
 

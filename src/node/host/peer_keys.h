@@ -59,12 +59,13 @@ class PeerKeys {
   Status Check(const peer::Proof& claim) const;
   /// Whether the map has this key for this node. If not, a later map may contradict Check.
   bool IsConfirmed(const peer::Proof& claim) const;
-  /// Reports when a later map contradicts the claim, or removes its node.
-  Revoked Watch(peer::Proof claim);
+  /// Reports when a later map contradicts the claim or, with `ends_at_removal`, removes its node.
+  Revoked Watch(peer::Proof claim, bool ends_at_removal);
 
  private:
   struct Watched {
     peer::Proof claim;
+    bool ends_at_removal = false;
     std::weak_ptr<std::atomic<bool>> revoked;
   };
 
