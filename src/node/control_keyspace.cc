@@ -584,6 +584,10 @@ runtime::Task<void> ControlKeyspace::AnnounceLoop() {
       auto told = co_await AddNode(wanted, deadline);
       if (!told) {
         world_.log().Warn("control", "announcing this node: {}", Describe(told.error()));
+        // The key must not wait for an address that another node has.
+        placement::NodeInfo keyed = self->second;
+        keyed.public_key = wanted.public_key;
+        if (keyed != self->second) (void)co_await AddNode(keyed, world_.Now() + kPatience);
         co_await runtime::Sleep(world_.executor(), kLook);
       }
       continue;

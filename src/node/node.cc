@@ -68,7 +68,7 @@ struct Node::Parts {
   NodeIdentity identity;
   std::unique_ptr<KnownBirths> births;
   std::unique_ptr<PeerKeys> keys;  // null if `config.version` has none
-  bool rebuilds_control = false;
+  std::vector<std::string> damaged_control;  // not empty until a new control store has caught up
   placement::ClusterMapPtr book;  // what was told when it joined
   std::unique_ptr<storage::Wal> wal;
   std::unique_ptr<LostMemory> lost;
@@ -143,12 +143,19 @@ runtime::Task<void> Node::AwaitStateOfJoin() {
     const Instant next = world().Now() + kLook;
     co_await state.changed().WaitUntil(next);
   }
-  while (parts_->rebuilds_control && !parts_->end) {
+  while (!parts_->damaged_control.empty()) {
     const Status newest = co_await parts_->control->Newest(world().Now() + kReportPatience);
     if (newest) break;
+    if (parts_->end) co_return;
     world().log().Warn("node", "serving no clients until the control keyspace is rebuilt: {}",
                        Describe(newest.error()));
     co_await runtime::Sleep(world().executor(), kLook);
+  }
+  // The next start need not wait: it may be that of the last node. If this fails, it waits again.
+  const std::vector<std::string> copies = std::exchange(parts_->damaged_control, {});
+  for (const std::string& copy : copies) {
+    const Status removed = co_await world().disk().Remove(copy);
+    if (removed) (void)co_await world().disk().SyncDir(copy.substr(0, copy.rfind('/')));
   }
 }
 
@@ -199,10 +206,7 @@ runtime::Task<Status> Node::Parts::TakeIdentity() {
   const bool planned = RangeContains(names, kRebuildPlanFile);
   if (planned) COT_CO_TRY(co_await ExecuteRebuildPlan(&world, dir));
   if (planned || RangeContains(names, kDamagedDir)) world.Raise(ConditionKind::kRebuilding, {}, {});
-  COT_CO_ASSIGN(rebuilds_control, co_await IsBeingRebuilt(&disk, dir, "shards/0"));
-  if (HasFeature(config.version, Feature::kNodeKeys)) {
-    COT_CO_ASSIGN(keys, co_await PeerKeys::Open(&world, dir, config.id));
-  }
+  COT_CO_ASSIGN(damaged_control, co_await DamagedCopiesOf(&disk, dir, "shards/0"));
   co_return Ok();
 }
 
@@ -352,7 +356,6 @@ runtime::Task<Status> Node::Parts::OpenStorage() {
   transport =
       std::make_unique<Transport>(world, config.id, identity.cluster_id, config.members, limits);
   transport->SetCredentials(config.credentials.get());
-  transport->SetKeys(keys.get());
   const MemoryShares shares = SharesOfMemory(config.memory);
   ranges::LimitWriteTrackers(shares.written_spans);
   ranges::LimitDeadSpans(shares.dead_spans);
@@ -365,6 +368,13 @@ runtime::Task<Status> Node::Parts::OpenStorage() {
   world.caches().Join(runtime::NewCachePool(shares.cache_pool));
   caches = std::make_unique<GroupCaches>(*host, /*first_reactor=*/true);
   COT_CO_TRY(co_await OpenGroups());
+  if (HasFeature(config.version, Feature::kNodeKeys)) {
+    const bool intact = control_state.map()->version != 0 && damaged_control.empty();
+    placement::ClusterMapPtr map = intact ? control_state.map() : nullptr;
+    COT_CO_ASSIGN(keys,
+                  co_await PeerKeys::Open(&world, config.data_dir, config.id, std::move(map)));
+    transport->SetKeys(keys.get());
+  }
 
   std::vector<placement::NodeInfo> first;
   for (const MemberConfig& member : config.members) {

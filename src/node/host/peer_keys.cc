@@ -68,15 +68,12 @@ placement::ClusterMap OnlyKeysOf(const placement::ClusterMap& map) {
 runtime::Task<Result<security::SigningKey>> LoadNodeKey(runtime::Disk* disk, std::string data_dir) {
   const std::string path = data_dir + kNodeKeyFile;
   COT_CO_ASSIGN(const std::string seed, co_await ReadWithChecksum(disk, path));
-  if (seed.empty()) {
-    COT_CO_ASSIGN(security::SigningKey key, security::SigningKey::Make());
-    COT_CO_TRY(co_await WriteWithChecksum(disk, path, key.seed()));
-    co_return key;
-  }
-  if (seed.size() != security::kSeedBytes) co_return Fail(ErrorCode::kCorruptState, path);
-  // A process that died before the directory was synced left a name that may not last.
-  COT_CO_TRY(co_await disk->SyncDir(data_dir));
-  co_return security::SigningKey::Read(seed);
+  auto key = seed.empty() ? security::SigningKey::Make() : security::SigningKey::Read(seed);
+  if (!key && !seed.empty()) co_return Fail(ErrorCode::kCorruptState, path);
+  // Written at each start, as the identity is. A crash may have left a name that does not last, and
+  // an earlier release that turned encryption on has left this file in plain text.
+  if (key) COT_CO_TRY(co_await WriteWithChecksum(disk, path, key->seed()));
+  co_return key;
 }
 
 runtime::Task<Status> WriteVouchers(runtime::Disk* disk, std::string data_dir,
@@ -86,13 +83,30 @@ runtime::Task<Status> WriteVouchers(runtime::Disk* disk, std::string data_dir,
 }
 
 runtime::Task<Result<std::unique_ptr<PeerKeys>>> PeerKeys::Open(runtime::World* world,
-                                                                std::string data_dir, NodeId self) {
+                                                                std::string data_dir, NodeId self,
+                                                                placement::ClusterMapPtr map) {
   runtime::Disk* const disk = &world->disk();
   COT_CO_ASSIGN(security::SigningKey key, co_await LoadNodeKey(disk, data_dir));
   auto keys = std::make_unique<PeerKeys>(*world, data_dir, self, std::move(key));
-  COT_CO_ASSIGN(keys->vouchers_, co_await ReadWithChecksum(disk, data_dir + kVouchersFile));
-  COT_CO_ASSIGN(auto stored, co_await ReadBook(*disk, data_dir, kPeerKeysFile));
-  keys->map_ = std::make_shared<const placement::ClusterMap>(std::move(stored));
+  // Only a peer whose map is older than this node needs them.
+  auto vouchers = co_await ReadWithChecksum(disk, data_dir + kVouchersFile);
+  if (!vouchers) world->log().Warn("node", "starting without {}", vouchers.error().message);
+  keys->vouchers_ = std::move(vouchers).value_or("");
+  auto stored = co_await ReadBook(*disk, data_dir, kPeerKeysFile);
+  if (!stored && map == nullptr) co_return std::unexpected(std::move(stored.error()));
+  if (stored) {
+    keys->map_ = std::make_shared<const placement::ClusterMap>(std::move(*stored));
+  } else {
+    world->log().Warn("node", "replacing {}", stored.error().message);
+  }
+  if (map != nullptr) keys->Follow(std::move(map));
+  const std::string* const recorded = keys->KeyOf(self);
+  if (recorded != nullptr && !recorded->empty() && *recorded != keys->public_key()) {
+    world->log().Error("node",
+                       "{}{} is not the key that the cluster has for this node, so the other nodes "
+                       "refuse it: restore that file, or replace the node",
+                       data_dir, kNodeKeyFile);
+  }
   co_return keys;
 }
 
@@ -185,7 +199,9 @@ Status PeerKeys::Check(const peer::Proof& claim) const {
     return Ok();
   }
   return Fail(ErrorCode::kUntrusted,
-              fmt::format("The peer has not proved that it has the key of node {}.", node.value));
+              fmt::format("The peer has not proved that it has the key of node {}. If it is "
+                          "that node, its file node-key was lost: replace the node.",
+                          node.value));
 }
 
 // A node that was down may have to get its next map from one that has joined since. The first
@@ -198,7 +214,11 @@ bool PeerKeys::IsVouchedFor(const peer::Proof& claim) const {
   const std::string* key = nullptr;
   std::uint64_t node = 0;
   for (const peer::Voucher& voucher : vouchers.chain()) {
-    if (voucher.node() < map_->next_node) continue;  // the map knows better
+    if (voucher.node() < map_->next_node) {  // the map knows better, so the chain begins after it
+      key = nullptr;
+      node = 0;
+      continue;
+    }
     if (key == nullptr) key = KeyOf(NodeId(voucher.signer()));
     if (key == nullptr) return false;
     // Any process can still pose as a member whose key is unknown, so this opens nothing more.

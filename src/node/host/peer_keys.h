@@ -39,9 +39,11 @@ class PeerKeys {
   /// Becomes true when a connection must end. Any reactor may read it.
   using Revoked = std::shared_ptr<const std::atomic<bool>>;
 
-  /// `world` outlives the result. Errors: as LoadNodeKey.
+  /// `world` outlives the result. `map`: that of an intact control store, or null. Errors: as
+  /// LoadNodeKey; kCorruptState also if the copy of the keys is damaged and there is no `map`.
   static runtime::Task<Result<std::unique_ptr<PeerKeys>>> Open(runtime::World* world,
-                                                               std::string data_dir, NodeId self);
+                                                               std::string data_dir, NodeId self,
+                                                               placement::ClusterMapPtr map);
   /// Has no vouchers and no map yet.
   PeerKeys(runtime::World& world, std::string data_dir, NodeId self, security::SigningKey key);
 

@@ -69,7 +69,7 @@ Task<Result<std::unique_ptr<PeerKeys>>> KeysOf(runtime::World* world, Claimant c
     co_return std::make_unique<PeerKeys>(*world, "/nowhere", claimant.id, *claimant.key);
   }
   COT_CO_TRY(co_await WriteVouchers(&world->disk(), "/data", claimant.vouchers));
-  COT_CO_ASSIGN(auto stored, co_await PeerKeys::Open(world, "/data", claimant.id));
+  COT_CO_ASSIGN(auto stored, co_await PeerKeys::Open(world, "/data", claimant.id, nullptr));
   co_return stored;
 }
 
@@ -316,6 +316,54 @@ TEST(PeerKeys, ANodeWithoutItsControlStoreAdmitsNoClientAndNoFalsePeer) {
   cluster.Start(kThird);
   ASSERT_TRUE(cluster.RunUntil([&] { return serves.has_value(); }));
   EXPECT_TRUE(*serves);
+
+  // The store has caught up, so the node now starts alone as any other does.
+  for (const NodeId id : {kFirst, kSecond, kThird}) cluster.Kill(id);
+  cluster.Start(kFirst);
+  ASSERT_TRUE(cluster.RunUntil([&] { return cluster.node(kFirst) != nullptr; }));
+  EXPECT_TRUE(
+      cluster.Run<void>(kFirst, [](Node& node) { return AuthenticatesWhenItServes(&node); }));
+}
+
+TEST(PeerKeys, DamagedCopiesOfKeysStopNoNode) {
+  KeyedCluster cluster(3);
+  for (const char* const path : {"/data/peer-keys", "/data/vouchers"}) {
+    ASSERT_TRUE(cluster.Run<void>(
+        kFirst, [path](Node& node) { return ReplaceFile(node.world().disk(), path, "damaged"); }));
+  }
+  cluster.Kill(kFirst);
+  cluster.Start(kFirst);
+  ASSERT_TRUE(cluster.RunUntil([&] { return cluster.node(kFirst) != nullptr; }));
+  EXPECT_EQ(cluster.Refusal(kSecond, {.id = kThird}), ErrorCode::kUntrusted);
+  EXPECT_TRUE(cluster.ReadBarrier(kFirst));
+}
+
+TEST(PeerKeys, ANodeAnnouncesItsKeyAlthoughItsAddressIsTaken) {
+  KeyedCluster cluster(3, [](NodeConfig& config) { config.hold_version = 12; });
+  cluster.Kill(kThird);
+  cluster.config(kThird).peer_advertise = cluster.config(kSecond).peer_listen;
+  cluster.Start(kThird);
+  cluster.sim().RunFor(5s);
+  ASSERT_TRUE(cluster.Run<void>(kFirst, [](Node& node) {
+    return node.operators().FinalizeUpgrade(node.world().Now() + 5s);
+  }));
+  cluster.sim().RunFor(5s);
+  EXPECT_EQ(cluster.Refusal(kSecond, {.id = kThird}), ErrorCode::kUntrusted);
+}
+
+// A node that repeats its join gets its voucher from any member, even from a newer one.
+TEST(PeerKeys, AChainMayReturnToAKnownNode) {
+  KeyedCluster cluster(3);
+  const security::SigningKey own = cluster.KeyOf(kThird);
+  const security::SigningKey newer = NewKey();
+  runtime::World& world = cluster.node(kThird)->world();
+  const PeerKeys second(world, "/nowhere", kSecond, cluster.KeyOf(kSecond));
+  const std::string chain =  // concatenated messages have the entries of all
+      second.VouchFor(NodeId(8), newer.public_key()) +
+      PeerKeys(world, "/nowhere", NodeId(8), newer).VouchFor(kSecond, second.public_key()) +
+      second.VouchFor(NodeId(9), own.public_key());
+  EXPECT_EQ(cluster.Refusal(kThird, {.id = NodeId(9), .key = own, .vouchers = chain}),
+            std::nullopt);
 }
 
 }  // namespace

@@ -190,17 +190,19 @@ Task<Status> ExecuteRebuildPlan(runtime::World* world, std::string data_dir) {
   co_return co_await disk.SyncDir(data_dir);
 }
 
-Task<Result<bool>> IsBeingRebuilt(runtime::Disk* disk, std::string data_dir, std::string store) {
+Task<Result<std::vector<std::string>>> DamagedCopiesOf(runtime::Disk* disk, std::string data_dir,
+                                                       std::string store) {
   const std::string damaged = data_dir + "/" + kDamagedDir;
+  std::vector<std::string> copies;
   COT_CO_ASSIGN(const bool rebuilding, co_await disk->Exists(damaged));
-  if (!rebuilding) co_return false;
+  if (!rebuilding) co_return copies;
   COT_CO_ASSIGN(const auto plans, co_await disk->List(damaged));
   for (const std::string& plan : plans) {
-    COT_CO_ASSIGN(const bool moved,
-                  co_await disk->Exists(fmt::format("{}/{}/{}", damaged, plan, store)));
-    if (moved) co_return true;
+    std::string copy = fmt::format("{}/{}/{}", damaged, plan, store);
+    COT_CO_ASSIGN(const bool moved, co_await disk->Exists(copy));
+    if (moved) copies.push_back(std::move(copy));
   }
-  co_return false;
+  co_return copies;
 }
 
 }  // namespace coterie::node

@@ -46,8 +46,9 @@ runtime::Task<std::string> ReadRebuildLoss(runtime::World* world, std::string da
 /// Marks every log as cut, so that all replicas catch up before they vote or serve, and then moves
 /// the plan's stores into kDamagedDir. It is repeated after a crash. Requires: no store is open.
 runtime::Task<Status> ExecuteRebuildPlan(runtime::World* world, std::string data_dir);
-/// Whether an unfinished rebuild has replaced `store`.
-runtime::Task<Result<bool>> IsBeingRebuilt(runtime::Disk* disk, std::string data_dir,
-                                           std::string store);
+/// The directories into which unfinished rebuilds have moved `store`.
+runtime::Task<Result<std::vector<std::string>>> DamagedCopiesOf(runtime::Disk* disk,
+                                                                std::string data_dir,
+                                                                std::string store);
 
 }  // namespace coterie::node

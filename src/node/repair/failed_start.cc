@@ -68,7 +68,12 @@ Task<Status> PlanRebuildAsGuest(runtime::World* world, NodeConfig config, Stores
   }
   std::unique_ptr<PeerKeys> keys;
   if (HasFeature(config.version, Feature::kNodeKeys)) {
-    COT_CO_ASSIGN(keys, co_await PeerKeys::Open(world, config.data_dir, identity->node));
+    auto stored = co_await ReadStoredMap(world, &config);
+    placement::ClusterMapPtr map;
+    if (stored && stored->version != 0 && !stores.contains("shards/0")) {
+      map = std::make_shared<const placement::ClusterMap>(std::move(*stored));
+    }
+    COT_CO_ASSIGN(keys, co_await PeerKeys::Open(world, config.data_dir, identity->node, map));
   }
   std::string request;
   PutVarint(request, identity->cluster_id);
