@@ -13,6 +13,7 @@ from protocols.files.policy_support import KEYS, denial, log_in, users_get_keys
 
 
 def stored_rows_need_an_administrator(demo):
+    connect(demo, key=KEYS["root"]).create_bucket(Bucket="ledger")
     does(demo, "user", "add", "everywhere", "--new-password-file", "-", stdin="secret\n")
     does(demo, "user", "grant", "everywhere", "read,write", "*")
     for user in ("bob", "everywhere", "root"):
