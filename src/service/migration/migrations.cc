@@ -80,7 +80,7 @@ void Migrations::Reconcile() {
         Pass{.keyspace = name, .trigger = trigger, .migrations = std::move(migrations)});
     passes_.emplace(name, pass);
     runtime::JobSpec spec{.kind = runtime::JobKind::kBackfill,
-                          .subject = fmt::format("migration of keyspace {}", name)};
+                          .subject = fmt::format("migration of {}", name)};
     scope_.Spawn(runtime::RunJob(&world_, std::move(spec), [this, pass] { return Step(pass); }));
   }
 }
