@@ -214,7 +214,7 @@ runtime::Task<Result<NodeIdentity>> Node::Parts::Join() {
   config.id = NodeId();
   std::string public_key;
   if (HasFeature(config.version, Feature::kNodeKeys)) {
-    COT_CO_ASSIGN(const auto key, co_await LoadNodeKey(&world.disk(), config.data_dir));
+    COT_CO_ASSIGN(const auto key, co_await LoadNodeKey(&world, config.data_dir));
     public_key = key.public_key();
   }
   COT_CO_ASSIGN(Joined joined, co_await JoinCluster(&world, &config, std::move(public_key)));

@@ -385,7 +385,10 @@ TEST(BackupLogsSim, StreamsComeBackFromSegmentFiles) {
   const auto done =
       cluster.Run<bool>(NodeId(2), [](Node& node) { return StreamsComeBack(&node); }, 120s);
   ASSERT_TRUE(done) << Describe(done.error());
-  EXPECT_GT(cluster.node(NodeId(2))->world().metrics().counter(Metric::kSegmentRead).value(), 0U);
+  std::uint64_t reads = 0;  // at whichever nodes lead the partitions
+  for (const NodeId id : {NodeId(1), NodeId(2), NodeId(3)})
+    reads += cluster.node(id)->world().metrics().counter(Metric::kSegmentRead).value();
+  EXPECT_GT(reads, 0U);
 }
 
 // Whenever a backup is cut, it has a transaction in all of its partitions or in none.

@@ -13,7 +13,6 @@
 #include "node/host/revocable_stream.h"
 #include "node/host/transport_connections.h"
 #include "runtime/sync.h"
-#include "security/scram.h"
 #include "security/signing.h"
 
 namespace coterie::node {
@@ -97,7 +96,7 @@ runtime::Task<Result<std::optional<net::Frame>>> GreetWithKeys(PeerKeys* keys, S
                                                                Greeting greeting) {
   peer::Hello hello;
   hello.ParseFromString(greeting.hello);
-  hello.set_nonce(security::RandomBytes(kNonceBytes));
+  hello.set_nonce(keys->NewNonce(kNonceBytes));
   const std::string body = hello.SerializeAsString();
   // An earlier release responds to such a Hello at once, and would pass a probe to the handler.
   const bool handed_over = hello.method() != 0;
@@ -151,7 +150,7 @@ runtime::Task<Result<NodeId>> Challenge(PeerKeys* keys, StreamPtr* stream,
     COT_CO_TRY(AcceptClaim(*keys, hello, UnprovedClaim(hello.from()), *stream));
     co_return NodeId(hello.from());
   }
-  const std::string nonce = security::RandomBytes(kNonceBytes);
+  const std::string nonce = keys->NewNonce(kNonceBytes);
   const peer::Proof ours = keys->Prove(Transcript("acceptor", nonce, hello_body));
   COT_CO_TRY(
       co_await (*stream)->Write(HandshakeFrame(FrameType::kChallenge, nonce) +

@@ -10,7 +10,9 @@
 #include "base/feature.h"
 #include "node/host/join.h"
 #include "runtime/disk.h"
+#include "runtime/seeded_entropy.h"
 #include "runtime/sync.h"
+#include "security/scram.h"
 
 namespace coterie::node {
 namespace {
@@ -63,16 +65,24 @@ placement::ClusterMap OnlyKeysOf(const placement::ClusterMap& map) {
   return keys;
 }
 
+std::string UnpredictableBytes(runtime::World& world, std::size_t count) {
+  auto* const seeded = dynamic_cast<runtime::SeededEntropy*>(&world);
+  return seeded != nullptr ? seeded->SeededBytes(count) : security::RandomBytes(count);
+}
+
 }  // namespace
 
-runtime::Task<Result<security::SigningKey>> LoadNodeKey(runtime::Disk* disk, std::string data_dir) {
+runtime::Task<Result<security::SigningKey>> LoadNodeKey(runtime::World* world,
+                                                        std::string data_dir) {
+  runtime::Disk* const disk = &world->disk();
   const std::string path = data_dir + kNodeKeyFile;
   COT_CO_ASSIGN(const std::string seed, co_await ReadWithChecksum(disk, path));
-  auto key = seed.empty() ? security::SigningKey::Make() : security::SigningKey::Read(seed);
-  if (!key && !seed.empty()) co_return Fail(ErrorCode::kCorruptState, path);
+  auto key = security::SigningKey::Read(
+      seed.empty() ? UnpredictableBytes(*world, security::kSeedBytes) : seed);
+  if (!key) co_return Fail(ErrorCode::kCorruptState, path);
   // Written at each start, as the identity is. A crash may have left a name that does not last, and
   // an earlier release that turned encryption on has left this file in plain text.
-  if (key) COT_CO_TRY(co_await WriteWithChecksum(disk, path, key->seed()));
+  COT_CO_TRY(co_await WriteWithChecksum(disk, path, key->seed()));
   co_return key;
 }
 
@@ -86,7 +96,7 @@ runtime::Task<Result<std::unique_ptr<PeerKeys>>> PeerKeys::Open(runtime::World* 
                                                                 std::string data_dir, NodeId self,
                                                                 placement::ClusterMapPtr map) {
   runtime::Disk* const disk = &world->disk();
-  COT_CO_ASSIGN(security::SigningKey key, co_await LoadNodeKey(disk, data_dir));
+  COT_CO_ASSIGN(security::SigningKey key, co_await LoadNodeKey(world, data_dir));
   auto keys = std::make_unique<PeerKeys>(*world, data_dir, self, std::move(key));
   // Only a peer whose map is older than this node needs them.
   auto vouchers = co_await ReadWithChecksum(disk, data_dir + kVouchersFile);
@@ -147,6 +157,10 @@ runtime::Task<void> PeerKeys::StoreLoop() {
     }
     co_await runtime::Sleep(world_.executor(), pause);
   }
+}
+
+std::string PeerKeys::NewNonce(std::size_t bytes) const {
+  return UnpredictableBytes(world_, bytes);
 }
 
 peer::Proof PeerKeys::Prove(std::string_view transcript) const {

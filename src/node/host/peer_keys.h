@@ -27,7 +27,8 @@ namespace coterie::node {
 inline constexpr int kVouchersMax = 64;
 
 /// Reads `<data_dir>/node-key`, or creates it durably. Errors: kCorruptState, kIo, kDiskFull.
-runtime::Task<Result<security::SigningKey>> LoadNodeKey(runtime::Disk* disk, std::string data_dir);
+runtime::Task<Result<security::SigningKey>> LoadNodeKey(runtime::World* world,
+                                                        std::string data_dir);
 /// Stores what PeerKeys::VouchFor has returned on the node that admitted this one.
 runtime::Task<Status> WriteVouchers(runtime::Disk* disk, std::string data_dir,
                                     std::string vouchers);
@@ -51,6 +52,7 @@ class PeerKeys {
   /// Takes the members and their keys from `map`, unless it has seen a newer one.
   void Follow(placement::ClusterMapPtr map);
 
+  std::string NewNonce(std::size_t bytes) const;
   peer::Proof Prove(std::string_view transcript) const;
   /// The vouchers of a node that this one has admitted.
   std::string VouchFor(NodeId node, const std::string& public_key) const;

@@ -117,7 +117,7 @@ class KeyedCluster : public testing::NodeCluster {
     return spoken ? std::nullopt : std::optional(spoken.error().code);
   }
   security::SigningKey KeyOf(NodeId id) {
-    const auto load = [](Node& node) { return LoadNodeKey(&node.world().disk(), "/data"); };
+    const auto load = [](Node& node) { return LoadNodeKey(&node.world(), "/data"); };
     return Run<security::SigningKey>(id, load).value();
   }
   void Join(NodeId id, NodeId through) {

@@ -4,6 +4,7 @@
 #include <string>
 
 #include "runtime/scope.h"
+#include "runtime/seeded_entropy.h"
 #include "runtime/sim/fabric.h"
 #include "runtime/sim/scheduler.h"
 #include "runtime/sim/sim_disk.h"
@@ -12,7 +13,7 @@
 namespace coterie::runtime {
 
 /// One incarnation of one simulated node: everything here goes when it is killed.
-class SimWorld final : public World {
+class SimWorld final : public World, public SeededEntropy {
  public:
   struct Parts {
     Scheduler& scheduler;
@@ -31,6 +32,11 @@ class SimWorld final : public World {
   Executor& executor() override { return executor_; }
   WallInterval WallNow() override;
   Random& random() override { return random_; }
+  std::string SeededBytes(std::size_t count) override {
+    std::string bytes(count, '\0');
+    for (char& byte : bytes) byte = static_cast<char>(random().Next());
+    return bytes;
+  }
   Network& network() override { return network_; }
   Disk& disk() override { return DiskLayerOr(disk_); }
   Logger& log() override { return log_; }
