@@ -87,6 +87,8 @@ Task<KafkaError> Read(Call* call, const FetchRequest* request, node::StreamParti
     // The topic cannot show all records. Clients pass this error on to the application.
     if (!read && is_feed && read.error().code == ErrorCode::kQuota)
       co_return KafkaError::kPolicyViolation;
+    if (!read && is_feed && read.error().code == ErrorCode::kPermissionDenied)
+      co_return KafkaError::kTopicAuthorizationFailed;
     if (!read) co_return ReadErrorOf(read.error());
     extent = read->extent;
     // A read returns at least one batch, however large.

@@ -226,7 +226,7 @@ Status CheckNotSqlKey(std::string_view key) {
   if (key >= kAfterSqlKeys) return Ok();
   return Fail(ErrorCode::kPermissionDenied,
               "Keys that begin with the byte 01 are SQL's. They need BYPASSRLS or admin permission "
-              "on the keyspace, and no saga or distributed transaction can use them.");
+              "on the keyspace.");
 }
 
 Status KeepOffSqlKeys(std::vector<RangeOperation>& operations) {
@@ -274,7 +274,8 @@ runtime::Task<Result<std::string>> RunStoredOperations(RangeTransaction* transac
                                                        std::string body) {
   COT_CO_ASSIGN(auto operations, ParseOperations(body));
   // A saga takes keys from its input, and does not know who has started it.
-  COT_CO_TRY(KeepOffSqlKeys(operations));
+  if (!KeepOffSqlKeys(operations))
+    co_return BadOperation("Keys that begin with the byte 01 are reserved for SQL.");
   RangeResults results;
   COT_CO_TRY(co_await RunOperations(transaction, &operations, &results));
   co_return results.list.text();

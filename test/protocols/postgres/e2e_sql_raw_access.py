@@ -5,6 +5,7 @@ import json
 
 from demo_cluster import claim, does, main, run, wait_for
 from e2e_sql import SqlCluster
+from protocols.kafka.kafka_wire import Broker
 from protocols.postgres.e2e_sql_integrity import ask
 from protocols.postgres.e2e_sql_row_security import coterie_as, http_as, login
 from protocols.postgres.e2e_sql_sessions import expect, refusal, session
@@ -44,9 +45,10 @@ def redis_as(demo, user, keyspace, *commands):
                stdin="\n".join((f"COTERIE USE {keyspace}", *commands, ""))).out
 
 
-def consume_as(demo, user):
-    return run("kcat", "-b", demo.nodes["n1"]["address"], "-X", "security.protocol=SASL_PLAINTEXT", "-X", "sasl.mechanism=PLAIN",
-               "-X", f"sasl.username={user}", "-X", f"sasl.password={user}", "-C", "-t", "__cdc.shop", "-o", "end", "-e")
+def fetch_as(demo, user):
+    """The response to a Kafka fetch of the feed of `shop`, from its first offset."""
+    broker = Broker(demo.nodes["n1"]["address"], login=(user, user))
+    return broker.fetch("__cdc.shop", broker.offset("__cdc.shop", -2)["offset"])
 
 
 def prepare(demo):
@@ -84,8 +86,8 @@ def sql_keys_are_closed(demo):
     for key, state in (("plain", "completed"), ("\1x", "compensated")):
         body = json.dumps({"saga": "copy", "input": {"key": key}})
         text = http_as(demo, "writer", "POST", "/keyspaces/shop/sagas?wait_ms=20000", body)[1]
-        claim(json.loads(text)["state"] == state, f"a saga that writes {key!r} is {state}", text)
-    as_root(demo, "keyspace", "split", "shop", f"\1u{SECRET}")
+        claim(json.loads(text).get("state") == state, f"a saga that writes {key!r} is {state}", text)
+    as_root(demo, "shard", "split", "shop", f"\1u{SECRET}")
     for user, shown in (("reader", False), ("keeper", True)):
         status, text = http_as(demo, user, "GET", "/keyspaces/shop/heat")
         claim(status == 200 and (SECRET in text) == shown, f"{user} sees a border among them: {shown}", text)
@@ -93,7 +95,7 @@ def sql_keys_are_closed(demo):
 
 def a_policy_closes_the_feed(demo):
     claim(all(SECRET in str(feed(demo, user, "shop")) for user in GRANTS), "without policies, a grant on the keyspace is enough")
-    claim(consume_as(demo, "reader").code == 0, "also for Kafka")
+    claim(b"public.note" in fetch_as(demo, "reader")["records"], "also for Kafka")
     with login(demo, "root", dbname="shop") as root:
         expect(root, "ALTER TABLE note ENABLE ROW LEVEL SECURITY; CREATE POLICY own ON note USING (tenant = current_user)")
     for user in ("reader", "writer"):
@@ -101,8 +103,8 @@ def a_policy_closes_the_feed(demo):
     claim(http_as(demo, "reader", "GET", "/keyspaces/shop/follow?from=start")[0] == 403, "nor a stream of events")
     for user in ("follower", "keeper"):
         claim(SECRET in str(feed(demo, user, "shop")), f"{user} gets all rows")
-    denied = consume_as(demo, "reader")
-    claim("authorization failed" in denied.err and consume_as(demo, "follower").code == 0, "the same holds for Kafka", denied)
+    for user, error in (("reader", "TOPIC_AUTHORIZATION_FAILED"), ("follower", "NONE")):
+        claim(fetch_as(demo, user)["error_code"] == error, f"Kafka gives {user} {error}", fetch_as(demo, user))
     shown = redis_as(demo, "writer", "shop", 'GET "\\x01v"', "KEYS *", "FLUSHDB", "SET cached again")
     claim(shown.split() == ["OK", "cached", "plain", "OK", "OK"], "Redis serves the keys that are not SQL's", shown)
     with login(demo, "reader", dbname="shop") as reader, login(demo, "writer", dbname="shop") as writer:
