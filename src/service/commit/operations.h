@@ -70,8 +70,8 @@ runtime::Task<Status> RunOperations(RangeTransaction* transaction,
                                     RangeResults* results);
 
 /// Parses and runs the operations that a saga's step or a distributed transaction has stored, and
-/// returns their results as a JSON array. Errors: as ParseOperations, KeepOffSqlKeys and
-/// RunOperations.
+/// returns their results as a JSON array. Errors: as ParseOperations and RunOperations;
+/// kInvalidArgument, a key is SQL's.
 runtime::Task<Result<std::string>> RunStoredOperations(RangeTransaction* transaction,
                                                        std::string body);
 
