@@ -46,6 +46,11 @@ ExprPtr TrueOrFalse(ExprPtr condition) {
   return Expr::Make(Expr::Kind::kIsTrue, type_oid::kBool, {std::move(condition)});
 }
 
+bool AdmitsEveryRow(const ExprPtr& condition) {
+  return condition->kind == Expr::Kind::kConstant && condition->value.is_boolean() &&
+         condition->value.boolean();
+}
+
 bool IsExpanding(const Authority& authority, Oid table) {
   for (const Authority::Expanding* one = authority.expanding; one != nullptr; one = one->outer) {
     if (one->table == table) return true;
@@ -199,19 +204,32 @@ SqlResult<PolicyConditions> Binder::BindPolicies(const TablePtr& table, ColumnId
   Exprs permissive;
   PolicyConditions out;
   const Authority::Expanding expanding{.table = table->oid(), .outer = authority_.expanding};
-  for (const catalog::Policy& policy : table->stored.policies()) {
-    const catalog::PolicyExpression* const expression =
-        ExpressionFor(policy, *actor, command, clause);
-    if (expression == nullptr) continue;
-    COT_TRY(CheckPolicyRecursion(authority_, *table, *expression));
-    const ScopedAssign<const Authority::Expanding*> within(authority_.expanding, &expanding);
-    COT_ASSIGN(ExprPtr holds, BindPolicy(table, *expression, first));
-    if (policy.restrictive()) {
-      out.push_back({.policy = policy.name(), .holds = TrueOrFalse(std::move(holds))});
-    } else {
-      permissive.push_back(std::move(holds));
+  const auto bind = [&](bool restrictive) -> SqlStatus {
+    for (const catalog::Policy& policy : table->stored.policies()) {
+      const catalog::PolicyExpression* const expression =
+          ExpressionFor(policy, *actor, command, clause);
+      if (expression == nullptr || policy.restrictive() != restrictive) continue;
+      COT_TRY(CheckPolicyRecursion(authority_, *table, *expression));
+      const ScopedAssign<const Authority::Expanding*> within(authority_.expanding, &expanding);
+      COT_ASSIGN(ExprPtr holds, BindPolicy(table, *expression, first));
+      if (restrictive) {
+        out.push_back({.policy = policy.name(), .holds = TrueOrFalse(std::move(holds))});
+      } else {
+        permissive.push_back(std::move(holds));
+      }
     }
+    return {};
+  };
+  const TableUses uses_before = uses_;
+  COT_TRY(bind(/*restrictive=*/false));
+  // As in PostgreSQL, the other permissive policies then do not run, and need no privileges.
+  if (std::ranges::any_of(permissive, AdmitsEveryRow)) {
+    permissive = {Expr::Constant(type_oid::kBool, Datum(true))};
+    // Callers hold references to the entries that were there.
+    std::erase_if(uses_, [&](const auto& one) { return !uses_before.contains(one.first); });
+    for (const auto& [oid, use] : uses_before) uses_[oid] = use;
   }
+  COT_TRY(bind(/*restrictive=*/true));
   ExprPtr any = permissive.size() == 1
                     ? permissive[0]
                     : Expr::Make(Expr::Kind::kOr, type_oid::kBool, std::move(permissive));
