@@ -212,6 +212,13 @@ def a_restore_widens_no_rights(demo):
                ("TABLE loose", "42501"))
 
 
+def a_new_owner_gets_no_revoked_connect(demo):
+    with session(demo) as admin:
+        expect(admin, "CREATE USER seller; CREATE USER buyer", "CREATE DATABASE sold OWNER seller",
+               "REVOKE CONNECT ON DATABASE sold FROM PUBLIC, seller", "ALTER DATABASE sold OWNER TO buyer",
+               ("SELECT has_database_privilege('buyer', 'sold', 'connect')", [(False,)]))
+
+
 def a_replaced_view_reaches_older_snapshots(demo):
     with session(demo) as admin, session(demo) as reader:
         expect(admin, "CREATE TABLE base AS VALUES (1), (2); CREATE VIEW part AS TABLE base; CREATE TABLE first ()")
@@ -229,5 +236,6 @@ def read_only_is_enforced(demo):
 
 if __name__ == "__main__":
     main(each_grant_allows_its_statements, sequence_privileges_are_separate, rules_without_effect_warn_or_fail, read_only_is_enforced,
+         a_new_owner_gets_no_revoked_connect,
          a_replaced_view_reaches_older_snapshots, a_database_gives_no_right_to_its_objects, a_login_has_the_rights_of_its_name,
          a_restore_widens_no_rights, cluster=SqlCluster(nodes=1))

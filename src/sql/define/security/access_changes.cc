@@ -174,6 +174,8 @@ void SetDatabaseOwner(SessionState& session, const std::string& database, RoleId
       const access::Refusal refusal = DemoteFormerOwner(users, database, from);
       if (refusal != access::Refusal::kNone) return refusal;
     }
+    // What was revoked from the former owner stays revoked.
+    if (records && !IsConnectListed(users, database, to)) return access::Refusal::kNone;
     return EditHolder(users, to, [&](access::Users& all, const access::Holder& holder) {
       return AddGrant(all, holder, records ? ConnectGrant(database) : DatabaseGrant(database));
     });
