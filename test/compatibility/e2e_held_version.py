@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""A cluster that is held at an earlier format version gets no topic setting, SQL database or user record that its older nodes could not read."""
+"""A cluster whose format version is held gets no topic setting, SQL database or user record that its older nodes could not read."""
 
 import tempfile
 from pathlib import Path
