@@ -1,6 +1,9 @@
 #!/usr/bin/env python3
 """Outside SQL, a grant on a keyspace shows no row that a policy or a view hides."""
 
+import base64
+import contextlib
+import http.client
 import json
 
 from demo_cluster import claim, does, main, run, wait_for
@@ -16,6 +19,13 @@ SAGA = {"saga": "copy", "steps": [{"id": "put", "keys": [{"op": "put", "key": "$
 VIEWS = {"counts": "SELECT tenant, count(*) AS n FROM entry WHERE body::int > 0 GROUP BY tenant",
          "least": "SELECT tenant, min(body)::int AS n FROM entry GROUP BY tenant",
          "joined": "SELECT count(*) AS n FROM entry JOIN word ON word.id = entry.body"}
+FEED_WINDOW_MS = 100
+DISABLE = "ALTER TABLE note DISABLE ROW LEVEL SECURITY"
+LAST_TRANSACTIONS = {"updated": f"UPDATE note SET body = 'masked'; {DISABLE}",
+                     "deleted": f"DELETE FROM note; {DISABLE}",
+                     "dropped": "UPDATE note SET body = 'masked'; DROP TABLE note",
+                     "rewritten": f"ALTER TABLE note ALTER body TYPE text USING body || '.'; UPDATE note SET body = 'masked'; {DISABLE}",
+                     "sharded": f"UPDATE note SET body = 'masked'; {DISABLE}"}
 
 
 def as_root(demo, *words):
@@ -49,6 +59,47 @@ def fetch_as(demo, user):
     """The response to a Kafka fetch of the feed of `shop`, from its first offset."""
     broker = Broker(demo.nodes["n1"]["address"], login=(user, user))
     return broker.fetch("__cdc.shop", broker.offset("__cdc.shop", -2)["offset"])
+
+
+def changes_until(demo, keyspace, position, text):
+    """All changes after `position`, once one of them has `text`, and the position after them."""
+    def read():
+        pages = feed(demo, "root", keyspace, position)[1]
+        changes = [change for page in pages for change in page["changes"]]
+        # Until then, a feed that is opened among them gets an empty page.
+        is_readable = text in str(changes) and pages[-1]["resolved_ms"] >= changes[-1]["ts_ms"] + FEED_WINDOW_MS
+        return is_readable and (changes, pages[-1]["next"])
+    return wait_for(f"the feed of {keyspace} has {text}", read)
+
+
+def reader_gets(demo, keyspace, position):
+    """The outcomes of reading from `position` by pages, as server-sent events and with Kafka."""
+    address = demo.nodes["n1"]["address"]
+    with contextlib.closing(http.client.HTTPConnection(address, 7070, timeout=60)) as events:
+        events.request("GET", f"/keyspaces/{keyspace}/follow", None,
+                       {"Authorization": "Basic " + base64.b64encode(b"reader:reader").decode(), "Last-Event-ID": position})
+        streamed = events.getresponse().status
+    offset = int(position.split(".")[0].split("-")[1])
+    fetched = Broker(address, login=("reader", "reader")).fetch(f"__cdc.{keyspace}", offset)
+    return feed(demo, "reader", keyspace, position)[0], streamed, fetched["error_code"]
+
+
+def secure_and_end(demo, name, statements):
+    """Creates a database whose row-level security ends with `statements`. Returns the positions before it begins and ends."""
+    with login(demo, "root") as root:
+        expect(root, f"CREATE DATABASE {name}")
+    as_root(demo, "user", "grant", "reader", "read", name)
+    with login(demo, "root", dbname=name) as root:
+        expect(root, "CREATE TABLE note (id text PRIMARY KEY, body text)", "CREATE TABLE log (line text PRIMARY KEY)")
+        for key in ("\1t", "\1t\0\0\0\1\1b") if name == "sharded" else ():
+            wait_for(f"{name} is split at {key!r}",
+                     lambda key=key: http_as(demo, "root", "POST", f"/keyspaces/{name}/split", json.dumps({"at": key}))[0] == 200)
+        early = feed(demo, "root", name, "now")[1][-1]["next"]
+        expect(root, "INSERT INTO log VALUES ('still open')", "ALTER TABLE note ENABLE ROW LEVEL SECURITY",
+               f"INSERT INTO note VALUES ('a', '{SECRET}'), ('b', '{SECRET}'), ('c', '{SECRET}')")
+        late = changes_until(demo, name, early, SECRET)[1]
+        expect(root, f"BEGIN; {statements}; INSERT INTO log VALUES ('ending'), ('the end'); COMMIT")
+    return early, late
 
 
 def prepare(demo):
@@ -136,6 +187,37 @@ def copies_are_closed_at_once(demo):
     claim(feed(demo, "reader", "shop") == (403, []), "a restored table closes it")
 
 
+def the_transaction_that_ends_security_is_closed(demo):
+    outcomes = {}
+    for name, statements in LAST_TRANSACTIONS.items():
+        early, late = secure_and_end(demo, name, statements)
+        changes, after = changes_until(demo, name, late, "the end")
+        shards = {change["source"]["shard"] for change in changes if change["source"]["table"] == "public.note"}
+        claim(name != "sharded" or len(shards) == 2, "the table is in two shards", changes)
+        within = [change["source"]["position"] for change in changes[:-1]]
+        just_before = f"{late.split('-')[0]}-{changes[-1]['ts_ms'] << 22}"
+        for where, position in (("earlier", early), ("before", late), ("just before", just_before), *enumerate(within)):
+            outcomes[name, where] = reader_gets(demo, name, position)
+        with login(demo, "root", dbname=name) as root:
+            expect(root, "INSERT INTO log VALUES ('open again'), ('open for all')")
+        opened = changes_until(demo, name, after, "open for all")[0]
+        for position in (after, opened[0]["source"]["position"]):
+            got = reader_gets(demo, name, position)
+            shown = "open for all" in str(feed(demo, "reader", name, position))
+            claim(got == (200, 200, "NONE") and shown, f"the later changes of {name} are open", got)
+    served = {case: got for case, got in outcomes.items() if got != (403, 403, "TOPIC_AUTHORIZATION_FAILED")}
+    claim(not served, "no protocol serves it, from any position", served)
+
+
+def no_position_skips_the_catalog(demo):
+    early, late = secure_and_end(demo, "skipped", DISABLE)
+    changes_until(demo, "skipped", late, "the end")
+    shard, number = early.split("-")
+    refused = {position: feed(demo, "reader", "skipped", position)
+               for position in (f"{early}@0161@0174", f"{shard}-{int(number) + 1}~0174")}
+    claim(all(got == (410, []) for got in refused.values()), "a position that could skip the catalog's changes is invalid", refused)
+
+
 def a_view_shows_only_its_rows(demo):
     wait_for("an administrator sees the failed row", lambda: SECRET in http_as(demo, "root", "GET", "/views/counts")[1])
     row = http_as(demo, "writer", "GET", "/views/least/rows/north?after=now")[1]
@@ -149,5 +231,6 @@ def a_view_shows_only_its_rows(demo):
 
 
 if __name__ == "__main__":
-    main(prepare, sql_keys_are_closed, a_policy_closes_the_feed, copies_are_closed_at_once, a_view_shows_only_its_rows,
+    main(prepare, sql_keys_are_closed, a_policy_closes_the_feed, copies_are_closed_at_once,
+         the_transaction_that_ends_security_is_closed, no_position_skips_the_catalog, a_view_shows_only_its_rows,
          cluster=SqlCluster(nodes=1, stable_leaders=True))
