@@ -121,6 +121,7 @@ Task<Result<feed::Page>> RowFeed::Next(std::size_t bytes, Instant until) {
     const bool waits = filling_ || left_.empty() || TableOfLarge(left_.front()) != nullptr;
     if (counted > 0 && (waits || taken >= bytes)) break;
     if (filling_) {
+      if (filling_->at.value + 1 == secured_at_) page.set_row_security(true);
       COT_CO_TRY(co_await FillSome(&page));
       continue;
     }
@@ -133,6 +134,8 @@ Task<Result<feed::Page>> RowFeed::Next(std::size_t bytes, Instant until) {
       position_ = last_.from();
     }
     if (!known_) COT_CO_TRY(co_await LookUpTables(&left_.front()));
+    if (!secured_.empty()) secured_at_ = left_.front().at();
+    if (left_.front().at() == secured_at_) page.set_row_security(true);
     const TablePtr large = TableOfLarge(left_.front());
     if (large != nullptr) COT_CO_TRY(co_await AddLargeRow(large, left_.front(), &page));
     feed::Change change = std::move(left_.front());
@@ -176,12 +179,38 @@ Task<Status> RowFeed::LookUpTables(const feed::Change* first) {
   const std::string end = PrefixEnd(kEntries);
   const std::string passed = first->scanned() ? end : std::clamp(first->key(), kEntries, end);
   if (passed != end) COT_CO_TRY(co_await ReadEntries(first->at() - 1, passed, end));
-  if (passed != kEntries) COT_CO_TRY(co_await ReadEntries(first->at(), kEntries, passed));
+  if (passed != kEntries) {
+    COT_CO_ASSIGN(auto version, co_await ReadEntries(first->at(), kEntries, passed));
+    // Positions count the changes of a millisecond, and the first one begins a transaction.
+    const std::uint64_t count =
+        node::NumberOfPosition(first->position()) % (1U << node::kChangesAtBits);
+    if (!first->scanned() && count != 1 && secured_.empty()) {
+      const auto secured = co_await WasSecuredBefore(first->at(), passed, std::move(version));
+      if (!secured && secured.error().code == ErrorCode::kBeforeHistory)
+        co_return Fail(ErrorCode::kFeedBehind);
+      if (!secured) co_return std::unexpected(secured.error());
+      if (*secured) secured_at_ = first->at();
+    }
+  }
   known_ = true;
   co_return Ok();
 }
 
-Task<Status> RowFeed::ReadEntries(std::uint64_t at, std::string begin, std::string end) {
+Task<Result<bool>> RowFeed::WasSecuredBefore(std::uint64_t at, std::string end,
+                                             std::optional<std::string> version) {
+  COT_CO_ASSIGN(const auto reader, ranges_.Begin(keyspace_, {.as_of = clock::HybridTime(at - 1)},
+                                                 world_.Now() + kPatience));
+  COT_CO_ASSIGN(const auto former, co_await reader->Get(VersionKey()));
+  if (former == version) co_return false;
+  COT_CO_ASSIGN(const auto entries, co_await reader->Scan(kEntries, std::move(end), 0));
+  co_return std::ranges::any_of(entries, [](const txn::Item& item) {
+    catalog::Entry entry;
+    return entry.ParseFromString(item.value()) && entry.relation().row_security();
+  });
+}
+
+Task<Result<std::optional<std::string>>> RowFeed::ReadEntries(std::uint64_t at, std::string begin,
+                                                              std::string end) {
   COT_CO_ASSIGN(const auto reader, ranges_.Begin(keyspace_, {.as_of = clock::HybridTime(at)},
                                                  world_.Now() + kPatience));
   const auto version = co_await reader->Get(VersionKey());
@@ -196,7 +225,7 @@ Task<Status> RowFeed::ReadEntries(std::uint64_t at, std::string begin, std::stri
     catalog::Entry entry;
     if (entry.ParseFromString(item.value())) Enter(entry);
   }
-  co_return Ok();
+  co_return *version;
 }
 
 void RowFeed::Enter(const catalog::Entry& entry) {

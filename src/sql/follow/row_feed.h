@@ -61,7 +61,13 @@ class RowFeed final : public node::Feed {
 
   /// The tables as they were when `first` happened.
   runtime::Task<Status> LookUpTables(const feed::Change* first);
-  runtime::Task<Status> ReadEntries(std::uint64_t at, std::string begin, std::string end);
+  /// Returns the catalog's version record at that time.
+  runtime::Task<Result<std::optional<std::string>>> ReadEntries(std::uint64_t at, std::string begin,
+                                                                std::string end);
+  /// Whether a table with an entry below `end` had row-level security just before `at`. `version`
+  /// is the catalog's version record at `at`.
+  runtime::Task<Result<bool>> WasSecuredBefore(std::uint64_t at, std::string end,
+                                               std::optional<std::string> version);
   runtime::Task<Status> FillSome(feed::Page* page);
   void Take(feed::Change change, feed::Page& page);
   void TakeEntry(const feed::Change& change, feed::Page& page);
@@ -96,6 +102,9 @@ class RowFeed final : public node::Feed {
   std::map<Oid, TablePtr> tables_;
   std::map<std::uint32_t, TablePtr> by_storage_;
   std::set<Oid> secured_;  // the tables with row-level security
+  // The time of the last transaction known to have met such a table. It outlasts secured_, because
+  // a transaction's entries precede its rows.
+  std::uint64_t secured_at_ = 0;
   std::map<Oid, std::string> schemas_;
   const std::shared_ptr<Catalog> types_ = std::make_shared<Catalog>();  // names composites' fields
   std::deque<feed::Change> left_;                                       // of a page that came last
