@@ -261,6 +261,9 @@ Result<std::unique_ptr<Feed>> KeyspaceFeeds::OpenHere(const std::string& keyspac
     // The counts in positions would show which objects exist, also to users who may not list them.
     const bool has_spans = traits.model == Model::kRanges && keyspace != keyspace::kFilesKeyspace;
     if (!has_spans && !parsed->prefixes.empty()) return Fail(ErrorCode::kFeedPosition, position);
+    // A database's rows are guarded by its catalog, so no client may skip the changes of that.
+    const bool skips = !parsed->prefixes.empty() || (parsed->scan && parsed->given != 0);
+    if (has_spans && show && skips) return Fail(ErrorCode::kFeedPosition, position);
     from = *parsed;
   }
   if (traits.model == Model::kRanges && directory_.ranges() != nullptr) {
