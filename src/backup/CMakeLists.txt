@@ -10,4 +10,4 @@ coterie_library(coterie_backup
           archived_states.cc effect_rows.cc effects.cc effects_cut.cc
           event_keys.cc restore_access.cc user_history.cc
   DEPS coterie_client coterie_storage coterie_model_kv coterie_model_redis_keys coterie_proto_etcd xxhash zstd)
-target_link_libraries(coterie_backup PRIVATE coterie_backup_schedule coterie_cql coterie_encryption coterie_model_events coterie_model_streams coterie_model_files coterie_model_tables coterie_node_control coterie_placement coterie_service_relay coterie_sql)
+target_link_libraries(coterie_backup PRIVATE coterie_backup_schedule coterie_cql coterie_encryption coterie_model_events coterie_model_streams coterie_model_files coterie_model_tables coterie_node_control coterie_node_host coterie_placement coterie_service_relay coterie_sql)

@@ -71,6 +71,7 @@ class ClusterRestore {
       COT_TRY(CheckVersionOfKeyspace(spec_.cluster, step.keyspace->declared));
     COT_TRY(PlanEffects());
     COT_TRY(PlanUsers());
+    COT_TRY(CheckVersionOfUsers(spec_.cluster, plan_.cluster.users));
     if (plan_.cluster.settings.IsNull())
       plan_.shortfalls.emplace_back("The backup has no settings.");
     if (plan_.cluster.users.IsNull()) plan_.shortfalls.emplace_back("The backup has no users.");
@@ -139,13 +140,20 @@ class ClusterRestore {
   }
 
   Status PlanUsers() {
-    if (options_.goal.at_ms != 0 && !backup_.manifest.users.IsNull()) {
-      COT_ASSIGN(UsersOfMoment then, UsersAt(backup_.manifest, options_.goal.at_ms));
+    const BackupManifest& manifest = backup_.manifest;
+    if (manifest.users.IsNull() || !options_.goal.use_archive) return Ok();
+    if (options_.goal.at_ms != 0) {
+      COT_ASSIGN(UsersOfMoment then, UsersAt(manifest, options_.goal.at_ms));
       plan_.cluster.users = std::move(then.users);
       if (!then.uncertainty.empty()) fmt::print(stderr, "Warning: {}\n", then.uncertainty);
       if (!then.shortfall.empty()) plan_.shortfalls.push_back(std::move(then.shortfall));
+    } else if (!manifest.user_history.empty() &&
+               manifest.user_history.back()["copy"].Text() != manifest.users["copy"].Text()) {
+      // An archive of named keyspaces has the newest users only there.
+      plan_.cluster.users = manifest.user_history.back();
+      plan_.cluster.users.Replace("at_ms", manifest.user_history.back()["until_ms"]);
     }
-    return CheckVersionOfUsers(spec_.cluster, plan_.cluster.users);
+    return Ok();
   }
 
   AccessRestore Access() const {

@@ -247,13 +247,9 @@ Status BeginUserHistory(const BackupSpec& spec, AdminSession& session, BackupMan
 Status CopyClusterAtEnd(const BackupSpec& spec, AdminSession& session, BackupManifest& manifest) {
   const std::uint64_t sent_ms = clock::MiddleMs(session.world().WallNow());
   COT_TRY(CopyCluster(spec.cluster, manifest));
-  if (!manifest.users.IsNull()) {
-    const std::uint64_t received_ms = clock::MiddleMs(session.world().WallNow());
-    COT_TRY(AppendUserState(manifest, manifest.users, {sent_ms, received_ms}));
-  }
-  // Most backups have no archive, and need no second copy of users that did not change.
-  if (manifest.user_history.size() == 1) manifest.user_history.clear();
-  return Ok();
+  if (manifest.users.IsNull()) return Ok();
+  const std::uint64_t received_ms = clock::MiddleMs(session.world().WallNow());
+  return AppendUserState(manifest, manifest.users, {sent_ms, received_ms});
 }
 
 /// Asks again, since the version may have risen during the copy.

@@ -12,6 +12,7 @@
 #include "backup/source_version.h"
 #include "client/listed.h"
 #include "client/process.h"
+#include "node/host/join.h"
 #include "resilience/backoff.h"
 
 namespace coterie::cli {
@@ -55,7 +56,10 @@ Status CheckUnknownAuthentication(const AccessRestore& restore) {
   if (!manifest.authentication_unknown || !manifest.users.IsNull() || restore.source_had_no_auth)
     return Ok();
   COT_ASSIGN(const std::vector<NodeView> nodes, ClusterMembers(restore.cluster));
-  if (IsSourceCluster(manifest, nodes)) return Ok();
+  // Clusters that began with format version 1 have the same ID if they have the same name.
+  const bool has_own_id =
+      manifest.cluster_id != fmt::format("{:016x}", node::NameIdOf(manifest.cluster));
+  if (has_own_id && IsSourceCluster(manifest, nodes)) return Ok();
   return Fail(ErrorCode::kInvalidArgument,
               "The backup does not record whether its data needed a login, and authentication is "
               "disabled in this cluster. Run `coterie auth enable` first, or pass "
