@@ -9,7 +9,7 @@ import tempfile
 from pathlib import Path
 
 from backup.e2e_restore_access import ROOT, add_users, enable_authentication
-from demo_cluster import TEST, DemoCluster, claim, does, main, wait_for
+from demo_cluster import HERE, DemoCluster, claim, does, main, wait_for
 from protocols.kafka.kafka_wire import crc32c
 from protocols.redis.e2e_redis_limits import Client
 from protocols.redis.e2e_redis_permissions import denied
@@ -71,7 +71,7 @@ def a_point_in_time_has_the_users_of_that_time():
 def a_backup_that_does_not_record_authentication_needs_a_statement():
     with tempfile.TemporaryDirectory() as directory, Cluster(1) as cluster:
         home = Path(directory)
-        with tarfile.open(TEST / "golden/v12-operations.tar.xz") as archive:
+        with tarfile.open(HERE / "golden/v12-operations.tar.xz") as archive:
             archive.extractall(home, [member for member in archive if member.name.startswith("frequent/")], filter="data")
         (old,) = (path.parent for path in home.glob("frequent/*/manifest.json"))
         name = json.loads((old / "manifest.json").read_text())["keyspaces"][0]["name"]
