@@ -4,7 +4,6 @@
 import contextlib
 import http.client
 import http.server
-import json
 import os
 import tempfile
 import threading
@@ -70,11 +69,11 @@ def shredded_keys_are_erased_from_backups_in_s3():
 
 @contextlib.contextmanager
 def proxy_of_s3(cluster, before_read):
-    """Yields the URL of the cluster's buckets, for reading. `before_read` runs before each request."""
+    """Yields the URL of the cluster's buckets, for reading. `before_read` gets the path of each request first."""
 
     class Handler(http.server.BaseHTTPRequestHandler):
         def do_GET(self):
-            before_read()
+            before_read(self.path)
             with contextlib.closing(http.client.HTTPConnection(cluster.host(), S3, timeout=300)) as connection:
                 connection.request("GET", self.path, headers=dict(self.headers))
                 response = connection.getresponse()
@@ -100,15 +99,15 @@ def a_stream_that_is_shredded_during_a_restore_stays_shredded():
     with cluster_with_events_and_a_bucket() as cluster:
         shredded = []
 
-        def shred_once_the_restore_has_begun():
-            keyspaces = json.loads(cluster.admin_request("n1", "/keyspaces"))["keyspaces"]
-            if not shredded and any(one["name"].startswith("coterie-restore-") for one in keyspaces):
+        # The restore reads the backup's keys after it has asked the cluster which are shredded.
+        def shred_before_the_keys_are_read(path):
+            if not shredded and path.endswith(".blocks"):
                 shredded.append(does(cluster, "events", "shred", "people", "person-ann"))
 
         restore = "backup", "restore", "s3://vault/backups/monday", "--keyspace", "event-keys", "--replace", "--scratch", cluster.path
-        with proxy_of_s3(cluster, shred_once_the_restore_has_begun) as url:
+        with proxy_of_s3(cluster, shred_before_the_keys_are_read) as url:
             done = cluster.coterie(*restore, "--endpoint-url", url)
-        claim(shredded and done.code != 0 and "shredded during the restore" in done.err, "the restore is refused", done)
+        claim(shredded and done.code != 0 and "shredded during the restore" in done.err, "the restore is refused", done, shredded)
         check_events(cluster, ["bob"])
         does(cluster, *restore)
         check_events(cluster, ["bob"])

@@ -99,8 +99,8 @@ def patterns_do_not_cover_copies_of_main():
     with tempfile.TemporaryDirectory() as directory, held as demo:
         old, new = Path(directory, "old"), Path(directory, "new")
 
-        def create(name, *options):
-            does(demo, "keyspace", "create", name, "--replicas", 1, *options)
+        def create(name, *options, replication="raft"):
+            does(demo, "keyspace", "create", name, "--replication", replication, "--replicas", 1, *options)
 
         def restore(backup, source, name, *options):
             does(demo, "backup", "restore", backup, "--keyspace", source, "--as", name, *options)
@@ -127,7 +127,7 @@ def patterns_do_not_cover_copies_of_main():
         restore(old, "main", "copy")
         does(demo, "keyspace", "alter", "copy", "--redis-database", 20)  # as earlier releases left a copy
         create("sessions", "--redis-database", 21)
-        create("cart", "--replication", "leaderless")
+        create("cart", replication="leaderless")
         does(demo, "backup", "create", Path(directory, "copy"), "--keyspace", "copy")
         does(demo, "upgrade", "finalize")
         wait_for("the newest version is active", lambda: active_versions(demo) == {NEWEST_VERSION})
@@ -149,7 +149,8 @@ def patterns_do_not_cover_copies_of_main():
         restore(old, "main", "in-place")
         restore(old, "main", "chosen", "--replace")
         create("hidden", "--redis-database", "none")
-        does(demo, "keyspace", "replace", "renamed", "--with", "hidden", "--yes")
+        shard = json.loads(demo.admin_request("n1", "/keyspaces/hidden"))["shards"][0]["id"]
+        demo.admin_request("n1", f"/keyspaces/renamed/replace?with=hidden&shard={shard}", method="POST")
         check(covered=["sessions-copy"], closed=["old-backup", "new-backup", "in-place", "chosen", "renamed"])
 
 
