@@ -148,10 +148,9 @@ def patterns_do_not_cover_copies_of_main():
         create("in-place")
         restore(old, "main", "in-place")
         restore(old, "main", "chosen", "--replace")
-        create("hidden", "--redis-database", "none")
-        shard = json.loads(demo.admin_request("n1", "/keyspaces/hidden"))["shards"][0]["id"]
-        demo.admin_request("n1", f"/keyspaces/renamed/replace?with=hidden&shard={shard}", method="POST")
-        check(covered=["sessions-copy"], closed=["old-backup", "new-backup", "in-place", "chosen", "renamed"])
+        create("replaced")
+        does(demo, "keyspace", "replace", "replaced", "--with", "copy", "--yes")
+        check(covered=["sessions-copy"], closed=["old-backup", "new-backup", "in-place", "chosen", "replaced"])
 
 
 if __name__ == "__main__":

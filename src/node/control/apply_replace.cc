@@ -7,13 +7,10 @@
 #include <utility>
 
 #include "access/revoke.h"
-#include "base/feature.h"
 #include "base/text.h"
-#include "keyspace/data_model.h"
 #include "keyspace/files.h"
 #include "keyspace/pbft.h"
 #include "keyspace/redis_database.h"
-#include "keyspace/redis_patterns.h"
 #include "keyspace/staging.h"
 #include "keyspace/streams.h"
 #include "keyspace/tables.h"
@@ -152,15 +149,8 @@ ControlOutcome ApplyReplacement(ControlData& data, const control::Setting& comma
   keyspace::Promise& source = data.map.keyspaces.at(from).promise;
   if (Status may = CheckReplacement(data.map, source, *wanted); !may)
     return {.status = std::move(may)};
-  // A restore marks its staged keyspace itself.
-  const bool was_closed = keyspace::HasEtcdModel(source) && !keyspace::IsStaged(from) &&
-                          !keyspace::IsCoveredByRedisPatterns(source);
   source.redis_database = keyspace::kNoRedisDatabase;
   const std::optional<std::uint32_t> inherited = VacateTarget(data, source, *wanted);
-  // No operator has chosen the number that it is about to get.
-  if (was_closed && !inherited && !wanted->redis_database &&
-      HasFeature(data.map.active_version, Feature::kClosedToRedisPatterns))
-    source.closed_to_redis_patterns = true;
   if (!keyspace::HoldsTables(source))
     source.redis_database = ClaimRedisDatabase(data.map, *wanted, inherited);
   MoveKeyspace(data, from, wanted->target);
