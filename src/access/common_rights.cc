@@ -50,7 +50,8 @@ void KeepCommonUserRights(const User& other, User& user) {
   KeepCommonItems(other.access_keys, user.access_keys);
   KeepCommonItems(other.external.groups, user.external.groups);
   user.external.roles.insert(other.external.roles.begin(), other.external.roles.end());
-  std::erase_if(user.external.roles, [&user](const auto& one) { return !user.roles.contains(one); });
+  std::erase_if(user.external.roles,
+                [&user](const auto& one) { return !user.roles.contains(one); });
   // No rule stands for what two others both allow.
   user.disabled = user.disabled || other.disabled || user.redis_rules != other.redis_rules;
   user.any_password = user.any_password && other.any_password;

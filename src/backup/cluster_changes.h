@@ -23,9 +23,9 @@ class ClusterChanges {
   /// settings. Returns the cluster's keyspaces. Blocks. Errors: those of the nodes.
   Result<std::vector<Json>> Record(BackupManifest& manifest, bool whole, std::uint64_t now_ms);
 
-  /// Adds the present users to the history of `manifest`, if that has users. Nodes before version 13
-  /// cannot say whether they have changed, so unless `copies`, it then does nothing. `now_ms` reads
-  /// the clock. Blocks. Errors: those of the nodes.
+  /// Adds the present users to the history of `manifest`, if that has users. Nodes before version
+  /// 13 cannot say whether they have changed, so unless `copies`, it then does nothing. `now_ms`
+  /// reads the clock. Blocks. Errors: those of the nodes.
   Status RecordUsers(BackupManifest& manifest, bool copies,
                      const std::function<std::uint64_t()>& now_ms);
 

@@ -164,9 +164,9 @@ Result<UsersOfMoment> UsersAt(const BackupManifest& manifest, std::uint64_t at_m
     COT_ASSIGN(found.users, CommonUserState(manifest, found.users, states[i]));
   }
   if (found.users["merged"].Bool()) {
-    found.uncertainty =
-        UncertaintyText(states[first][states[first]["merged"].Bool() ? "from_ms" : "until_ms"].Int(),
-                        states[last][states[last]["merged"].Bool() ? "until_ms" : "from_ms"].Int());
+    found.uncertainty = UncertaintyText(
+        states[first][states[first]["merged"].Bool() ? "from_ms" : "until_ms"].Int(),
+        states[last][states[last]["merged"].Bool() ? "until_ms" : "from_ms"].Int());
   }
   if (const std::int64_t end_ms = states.back()["until_ms"].Int(); end_ms < moment_ms) {
     found.shortfall =

@@ -32,8 +32,8 @@ inline bool HoldsOnlyRedisData(const Promise& promise) {
 
 /// Once Feature::kClosedToRedisPatterns is active.
 inline bool IsCoveredByRedisPatterns(const Promise& promise) {
-  const bool is_open = promise.redis_database != kNoRedisDatabase &&
-                       !promise.closed_to_redis_patterns;
+  const bool is_open =
+      promise.redis_database != kNoRedisDatabase && !promise.closed_to_redis_patterns;
   return HoldsOnlyRedisData(promise) && (is_open || IsDefaultRedisName(promise.name));
 }
 
