@@ -17,12 +17,15 @@ namespace coterie::keyspace {
 inline bool IsNonRedisName(std::string_view name) {
   constexpr std::array<std::string_view, 6> kNames = {"main",     kStreamKeyspace, kEventKeyspace,
                                                       kEventKeys, "sagas",         "live-views"};
-  return name.starts_with("coterie") || std::ranges::find(kNames, name) != kNames.end();
+  return name.starts_with("coterie-") || std::ranges::find(kNames, name) != kNames.end();
 }
 
 /// Whether only an administrator of the cluster may create a keyspace of that name.
 inline bool IsReservedName(std::string_view name) {
-  return IsNonRedisName(name) || name.starts_with(kRedisKeyspace);
+  constexpr std::string_view kRedis = kRedisKeyspace;
+  return IsNonRedisName(name) ||
+         (name.starts_with(kRedis) &&
+          name.find_first_not_of("0123456789", kRedis.size()) == std::string_view::npos);
 }
 
 }  // namespace coterie::keyspace

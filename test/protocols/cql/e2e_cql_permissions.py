@@ -281,7 +281,7 @@ def all_keyspaces_are_only_those_of_cql(demo):
         claim(error_of(session, text) is None, f"it allows {text}")
     for text in ("CREATE ROLE mine", "ALTER ROLE wide WITH SUPERUSER = true", "GRANT root TO wide", "DROP ROLE older"):
         claim(isinstance(error_of(session, text), cassandra.Unauthorized), f"it does not allow {text}")
-    for name, allowed in (("redis_cache", True), ("redis7", False), ("streams", False), ('"coterieFiles"', False)):
+    for name, allowed in (("redis_cache", True), ("coterie_app", True), ("redis7", False), ("streams", False), ('"coterieFiles"', False)):
         error = error_of(session, f"CREATE KEYSPACE {name} WITH {REPLICATION}")
         claim(isinstance(error, cassandra.Unauthorized) != allowed, "it cannot take a name that another protocol needs", name, error)
     for resource in ("ALL KEYSPACES", "KEYSPACE main"):
