@@ -7,10 +7,13 @@
 #include <cstdint>
 #include <limits>
 #include <string>
+#include <tuple>
 #include <utility>
 #include <vector>
 
+#include "access/change.h"
 #include "access/common_rights.h"
+#include "access/membership.h"
 #include "access/users.h"
 #include "backup/cluster.h"
 #include "backup/past.h"
@@ -18,7 +21,7 @@
 #include "coterie/sql.pb.h"
 #include "node/control/users_codec.h"
 #include "security/base64.h"
-#include "sql/catalog/acl.h"
+#include "sql/catalog/common_database_record.h"
 
 namespace coterie::cli {
 namespace {
@@ -43,36 +46,42 @@ std::vector<Json> UserStatesOf(const BackupManifest& manifest) {
   return {UserState(manifest.users, 0, 0), UserState(newest, at_ms, at_ms)};
 }
 
-/// A database without a record has the default one.
-std::string CommonDatabaseRecord(const std::string& earlier, const std::string& later) {
-  catalog::DatabaseSecurity other;
+/// Whether the keyspace was dropped or renamed between two states, and not created again. Nothing
+/// else removes a record that has an owner, an ACL or the mark of CREATE DATABASE.
+bool WasDatabaseDropped(const BackupManifest& manifest, const std::string& name,
+                        const std::string& earlier_record, const Json& earlier, const Json& later) {
   catalog::DatabaseSecurity record;
-  if (earlier == later || !other.ParseFromString(earlier) || !record.ParseFromString(later))
-    return later;
-  const catalog::Security was = sql::Explicit(other.security(), sql::AclKind::kDatabase);
-  const catalog::Security is = sql::Explicit(record.security(), sql::AclKind::kDatabase);
-  catalog::Security& common = *record.mutable_security();
-  if (was.owner() != is.owner()) common.clear_owner();
-  common.mutable_acl()->clear_items();
-  for (catalog::AclItem item : is.acl().items()) {
-    const auto same = std::ranges::find_if(was.acl().items(), [&item](const catalog::AclItem& one) {
-      return one.grantee() == item.grantee() && one.grantor() == item.grantor();
-    });
-    if (same == was.acl().items().end()) continue;
-    item.set_privileges(item.privileges() & same->privileges());
-    item.set_grantable(item.grantable() & same->grantable());
-    if (item.privileges() != 0) *common.mutable_acl()->add_items() = item;
+  if (!record.ParseFromString(earlier_record)) return false;
+  const auto is_successor = [&](const BackedUpKeyspace& one) {
+    if (one.name != name || &one == manifest.Find(name)) return false;
+    const auto begun_ms = static_cast<std::int64_t>(one.moment().at_ms);
+    return begun_ms > earlier["until_ms"].Int() && begun_ms <= later["until_ms"].Int();
+  };
+  return (record.has_security() || record.admits_public()) &&
+         std::ranges::none_of(manifest.keyspaces, is_successor);
+}
+
+/// Gives `after` the record and the grants that a drop has removed, which revoked nothing while the
+/// database existed.
+void UndoDatabaseDrop(const access::Users& before, const std::string& name, access::Users& after) {
+  after.databases[name] = before.databases.at(name);
+  for (const access::Principal& one : AllPrincipals(before)) {
+    const access::Holder holder{.role = one.role != nullptr, .name = std::string(one.name)};
+    for (const access::Grant& grant : one.grants()) {
+      if (grant.keyspace == name) std::ignore = access::AddGrant(after, holder, grant);
+    }
   }
-  record.set_admits_public(record.admits_public() && other.admits_public());
-  record.set_is_template(record.is_template() && other.is_template());
-  record.set_refuses_connections(record.refuses_connections() || other.refuses_connections());
-  return record.SerializeAsString();
 }
 
 /// One state that stands for the whole time of both.
 Result<Json> CommonUserState(const BackupManifest& manifest, const Json& earlier, Json later) {
   COT_ASSIGN(access::Users before, SavedUsers(earlier));
-  COT_ASSIGN(const access::Users after, SavedUsers(later));
+  COT_ASSIGN(access::Users after, SavedUsers(later));
+  for (const auto& [name, record] : before.databases) {
+    if (!after.databases.contains(name) &&
+        WasDatabaseDropped(manifest, name, record, earlier, later))
+      UndoDatabaseDrop(before, name, after);
+  }
   const bool may_have_policies = std::ranges::any_of(manifest.keyspaces, [](const auto& one) {
     return one.declared["partition"].Text() == "range";
   });
@@ -80,7 +89,7 @@ Result<Json> CommonUserState(const BackupManifest& manifest, const Json& earlier
   for (const auto& [name, record] : before.databases) common.databases.try_emplace(name);
   for (auto& [name, record] : common.databases) {
     // The record of "" has only settings and comments.
-    if (!name.empty()) record = CommonDatabaseRecord(before.databases[name], record);
+    if (!name.empty()) record = sql::CommonDatabaseRecord(before.databases[name], record);
   }
   std::erase_if(common.databases, [](const auto& one) { return one.second.empty(); });
   control::Users message;
@@ -117,7 +126,8 @@ std::string UncertaintyText(std::int64_t from_ms, std::int64_t until_ms) {
   return fmt::format(
       "The users changed between {} and {}, and the archive does not say exactly when. Only the "
       "users and rights that lasted throughout are restored, and a user whose roles or Redis "
-      "rules changed may be disabled.",
+      "rules changed may be disabled. A database that was dropped in that time gets the "
+      "privileges that it had at the start.",
       from_ms == 0 ? "the backup" : time(from_ms), time(until_ms));
 }
 
