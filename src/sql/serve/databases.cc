@@ -38,11 +38,21 @@ SqlStatus CheckDatabaseFlags(const SessionState& session, const DatabaseOptions&
   return CheckHasDatabaseOptions(session, "IS_TEMPLATE or ALLOW_CONNECTIONS");
 }
 
+/// A restore of the users leaves these for each database of its backup, which may never follow.
+void ForgetDatabaseAccess(const std::string& database, access::Users& users) {
+  users.databases.erase(database);
+  for (const access::Grant& grant : {ConnectGrant(database), GuestGrant(database)}) {
+    for (auto& [name, user] : users.users) std::erase(user.grants, grant);
+    for (auto& [name, role] : users.roles) std::erase(role.grants, grant);
+  }
+}
+
 /// Stores what pg_database shows. `locale`: only of a new database.
 RoleChange DatabaseRecordChange(const std::string& database, const DatabaseOptions& options,
                                 const std::optional<catalog::Locale>& locale = std::nullopt,
                                 bool admits_public = false) {
   return {.what = "", .make = [database, options, locale, admits_public](access::Users& users) {
+            if (locale) ForgetDatabaseAccess(database, users);
             catalog::DatabaseSecurity record = DatabaseSecurityIn(users, database);
             if (locale) {
               record.set_admits_public(admits_public);
