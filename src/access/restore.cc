@@ -287,9 +287,6 @@ Result<Restored> Restore(Users& users, const Users& copy, std::string secret,
   for (const Principal& one : displaced.replaced)
     Vacate(next, one, NamesakeIn(copy, one)->id() == one.id());
   if (options.everything && copy.enabled) next.oidc.clear();
-  if (options.everything || options.replace) {
-    for (const std::string& keyspace : options.keyspaces) next.databases.erase(keyspace);
-  }
   AddMissing(next, copy, done);
   for (const Principal& one : displaced.replaced) FinishReplacing(one, next, done);
   done.with_saved_keys.insert(done.with_saved_keys.end(), done.users.begin(), done.users.end());

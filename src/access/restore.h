@@ -1,6 +1,5 @@
 #pragma once
 
-#include <set>
 #include <string>
 #include <vector>
 
@@ -18,9 +17,6 @@ struct RestoreOptions {
   bool replace = false;
   /// The backup is of this cluster, where a name with another id was given out again on purpose.
   bool same_cluster = false;
-  /// Those that are restored under their own names. With `everything`, or `replace` in another
-  /// cluster, their SQL databases get the backup's owners and privileges.
-  std::set<std::string> keyspaces{};
   std::string caller{};  ///< "": authentication is disabled
 };
 

@@ -190,6 +190,11 @@ class ClusterRestore {
     return Save();
   }
 
+  Status RestoreAccessOf(const BackedUpKeyspace& keyspace, bool narrow) const {
+    if (plan_.cluster.users.IsNull()) return Ok();
+    return RestoreDatabaseAccess(spec_.cluster, plan_.cluster.users, keyspace.name, narrow);
+  }
+
   void Say(const std::string& text) const {
     fmt::print(options_.out, "{}", text);
     std::ignore = std::fflush(options_.out);  // a log must show where a killed command was
@@ -258,10 +263,13 @@ class ClusterRestore {
       WarnIfDisplaced(from.name);
       RemoveTree(ScratchDirectoryOf(backup_.manifest, {0, step.until_ms}, options_.scratch));
     } else if (done) {  // it was dropped since
-      COT_TRY(Fill(spec_, step, DateNow()));
+      RestoreSpec spec = spec_;
+      spec.before_swap = [&](std::int64_t) { return RestoreAccessOf(from, /*narrow=*/true); };
+      COT_TRY(Fill(spec, step, DateNow()));
     } else {
       COT_TRY(FillNext(step, there));
     }
+    COT_TRY(RestoreAccessOf(from, /*narrow=*/false));
     if (!done) journal_.filling = false;
     if (!RepairSalvagedSql(spec_.cluster, from, from.name)) journal_.sound = false;
     journal_.steps_done = std::max(journal_.steps_done, index + 1);
@@ -291,7 +299,8 @@ class ClusterRestore {
     const BackedUpKeyspace& from = *step.keyspace;
     RestoreSpec spec = spec_;
     spec.erase_main = spec.replace && journal_.supported;
-    spec.before_swap = [this](std::int64_t shard) {
+    spec.before_swap = [this, &from](std::int64_t shard) -> Status {
+      COT_TRY(RestoreAccessOf(from, /*narrow=*/true));
       journal_.staged_shard = shard;
       return Save();
     };

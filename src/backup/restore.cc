@@ -278,6 +278,7 @@ class KeyspaceRestore {
 
   Result<std::string> RunInPlace() {
     COT_TRY(CheckUndamaged());
+    if (spec_.before_swap) COT_TRY(spec_.before_swap(0));
     const bool creates = there() == nullptr || Replaces();
     if (creates) {
       COT_TRY(Recreate());

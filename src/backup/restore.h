@@ -29,7 +29,7 @@ struct RestoreSpec {
   bool stage_anywhere = false;  ///< so may the bytes of confined buckets, until they have fragments
   bool erase_main = false;      ///< `main`, which cannot be swapped, is erased and filled in place
   /// Gets a shard ID of a hidden keyspace that is complete and about to take its name, or 0 before
-  /// `main` is erased. May be null.
+  /// a keyspace is erased or filled in place. May be null.
   std::function<Status(std::int64_t shard)> before_swap{};
   std::string scratch = ".";  ///< for a temporary copy of `event-keys`
   /// Keys of event streams that must stay shredded, beside those that the cluster and the restored

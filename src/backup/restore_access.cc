@@ -130,8 +130,8 @@ Status AwaitUsersOnAllNodes(std::vector<NodeView> nodes) {
     if (nodes.empty()) return Ok();
     if (MonotonicNow() < deadline) continue;
     return FailUnknown(ErrorCode::kTimedOut,
-                       fmt::format("The users are restored, but node {} has not confirmed them, so "
-                                   "no data is. Run the command again, with --user root.",
+                       fmt::format("Node {} has not confirmed the restored users, so the restore "
+                                   "stops. Run the command again, with --user root.",
                                    nodes.front().name));
   }
 }
@@ -210,6 +210,29 @@ Result<std::string> RestoreUsers(const AccessRestore& restore) {
   if (done["enabled"].Bool() && (!restore.keyspaces.empty() || !done["token"].IsNull()))
     COT_TRY(AwaitUsersOnAllNodes(std::move(nodes)));
   return RestoredUsersText(done, (*restore.users)["passwords"].Bool());
+}
+
+Status RestoreDatabaseAccess(const ClusterChoice& cluster, const Json& users,
+                             const std::string& keyspace, bool narrow) {
+  Json body = Json::Object();
+  body.Set("do", "restore_database")
+      .Set("copy", users["copy"])
+      .Set("keyspace", keyspace)
+      .Set("narrow", narrow ? "yes" : "no");
+  const auto send = [&]() -> Status {
+    COT_ASSIGN(const Json done,
+               AskCluster(cluster, {.method = "POST", .path = "/users", .body = body.ToText()},
+                          kUsersRestoreTimeout));
+    if (!done["changed"].Bool() || !done["enabled"].Bool()) return Ok();
+    COT_ASSIGN(std::vector<NodeView> nodes, ClusterMembers(cluster));
+    return AwaitUsersOnAllNodes(std::move(nodes));
+  };
+  Status sent = send();
+  if (sent || narrow) return sent;
+  return FailUnknown(sent.error().code,
+                     fmt::format("Keyspace '{}' is restored, but may lack its owner and "
+                                 "privileges. Run the command again. {}",
+                                 keyspace, sent.error().message));
 }
 
 }  // namespace coterie::cli

@@ -34,4 +34,11 @@ Result<bool> CheckAccessRestore(const AccessRestore& restore);
 /// this process's login, it continues as an administrator. Requires: `restore.users`.
 Result<std::string> RestoreUsers(const AccessRestore& restore);
 
+/// RestoreUsers leaves the owner, the ACL and the CONNECT grants of an existing keyspace alone.
+/// This gives `keyspace` those of `users`, and returns once every node enforces them. Call it with
+/// `narrow`, which keeps only what both allow, before clients can see restored data, and without
+/// once the earlier data is gone.
+Status RestoreDatabaseAccess(const ClusterChoice& cluster, const Json& users,
+                             const std::string& keyspace, bool narrow);
+
 }  // namespace coterie::cli

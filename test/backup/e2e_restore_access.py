@@ -169,6 +169,79 @@ def a_restore_into_the_same_cluster_opens_nothing():
         claim(number is None, "a copy of etcd's keys is no Redis database, which key patterns would cover", number)
 
 
+def run_as_root(cluster, *statements):
+    for text in statements:
+        claim(query(cluster, "root", text) is None, text)
+
+
+def access_to(cluster, database):
+    """Its owner and ACL, and the users who may connect."""
+    ((owner, acl),) = query(cluster, "root", f"SELECT pg_get_userbyid(datdba), datacl::text FROM pg_database WHERE datname = '{database}'")
+    return owner, acl, [user for user in ("ann", "bob", "cy") if may_connect(cluster, user, database)]
+
+
+def create_closed_databases(cluster, *names):
+    """Returns the access to each: bob owns it, and only ann may also connect."""
+    add_users(cluster, "root")
+    enable_authentication(cluster)
+    run_as_root(cluster, *(f"CREATE USER {user} PASSWORD 'secret'" for user in ("ann", "bob", "cy")))
+    for name in names:
+        run_as_root(cluster, f"CREATE DATABASE {name} OWNER bob", f"REVOKE CONNECT ON DATABASE {name} FROM PUBLIC", f"GRANT CONNECT ON DATABASE {name} TO ann")
+    access = access_to(cluster, names[0])
+    claim(access[0] == "bob" and access[2] == ["ann", "bob"], "the database is closed to others", access)
+    return access
+
+
+def a_live_database_keeps_its_access_until_it_is_replaced():
+    with tempfile.TemporaryDirectory() as directory, Cluster(1) as cluster, tempfile.TemporaryFile() as out:
+        backup = Path(directory, "backup")
+        saved = create_closed_databases(cluster, "shop")
+        claim(query(cluster, "bob", "CREATE TABLE t AS SELECT generate_series(1, 100) AS n", "shop") is None, "it has data")
+        does(cluster, "backup", "create", backup)
+        run_as_root(cluster, "REVOKE CONNECT ON DATABASE shop FROM ann", "ALTER DATABASE shop OWNER TO cy")
+        live = access_to(cluster, "shop")
+        claim(live[2] == ["cy"], "only the new owner connects", live)
+        restore = backup, "--users", "--replace", "--keyspace", "shop"
+        refuses(cluster, "archive", *restore, "--at", "2100-01-01 00:00:00")
+        claim(access_to(cluster, "shop") == live, "a refused restore changes nothing")
+        command = BINARY, "backup", "restore", backup, "--everything", "--replace", "--rate", "1"
+        with subprocess.Popen(command, stdout=out, stderr=out, env={**os.environ, **cluster.environment}) as process:
+            try:
+                Running(process, out).waits_for("[1/", "the users are restored")
+            finally:
+                process.kill()
+        claim(access_to(cluster, "shop") == live, "nor does one that is killed before the swap")
+        does(cluster, "backup", "restore", *restore)
+        claim(access_to(cluster, "shop") == saved, "the restored database has the backup's access")
+
+
+def each_dropped_database_gets_its_access_back():
+    with tempfile.TemporaryDirectory() as directory, Cluster(1) as cluster:
+        backup = Path(directory, "backup")
+        names = "first", "second", "later", "unused"
+        saved = create_closed_databases(cluster, *names)
+        does(cluster, "backup", "create", backup)
+        run_as_root(cluster, *(f"DROP DATABASE {name}" for name in names))
+        for name, options in (("first", ["--users"]), ("second", ["--users"]), ("later", [])):
+            does(cluster, "backup", "restore", backup, "--keyspace", name, *options)
+            claim(access_to(cluster, name) == saved, f"{name} has the backup's access")
+        run_as_root(cluster, "CREATE DATABASE unused", "CREATE DATABASE fresh")
+        claim(access_to(cluster, "unused") == access_to(cluster, "fresh"), "a new database inherits nothing from the backup")
+        users = json.loads(cluster.admin_request("n1", "/users"))["users"]
+        holders = [user["name"] for user in users if any(grant["keyspace"] == "unused" for grant in user["grants"])]
+        claim(set(holders) <= {"root"}, "and the backup's users have no grants on it", holders)
+
+
+def only_other_protocols_names_are_reserved():
+    with Cluster(1) as cluster:
+        add_users(cluster, "root")
+        enable_authentication(cluster)
+        run_as_root(cluster, "CREATE USER app CREATEDB PASSWORD 'secret'")
+        expected = {"redistribution": None, "coterie_app": None, "redis7": "42501", "coterie-files": "42501", "event-keys": "42501"}
+        found = {name: query(cluster, "app", f'CREATE DATABASE "{name}"') for name in expected}
+        claim(found == expected, "CREATEDB allows ordinary names", found)
+
+
 def check_events(cluster, readable):
     found = re.findall(r"address-(\w+)", does(cluster, "events", "read", "people"))
     claim(found == readable, "only the streams that were not shredded are readable", found)
@@ -218,4 +291,11 @@ def shredded_events_stay_shredded():
 
 
 if __name__ == "__main__":
-    main(access_survives_a_restore, a_restore_into_the_same_cluster_opens_nothing, shredded_events_stay_shredded)
+    main(
+        access_survives_a_restore,
+        a_restore_into_the_same_cluster_opens_nothing,
+        a_live_database_keeps_its_access_until_it_is_replaced,
+        each_dropped_database_gets_its_access_back,
+        only_other_protocols_names_are_reserved,
+        shredded_events_stay_shredded,
+    )

@@ -8,7 +8,7 @@ import tarfile
 import tempfile
 from pathlib import Path
 
-from backup.e2e_restore_access import ROOT, add_users, enable_authentication
+from backup.e2e_restore_access import ROOT, access_to, add_users, create_closed_databases, enable_authentication, run_as_root
 from demo_cluster import HERE, DemoCluster, claim, does, main, wait_for
 from protocols.kafka.kafka_wire import crc32c
 from protocols.redis.e2e_redis_limits import Client
@@ -66,6 +66,23 @@ def a_point_in_time_has_the_users_of_that_time():
         rewrite_as_version_12(home / "backup", "user_history")
         found = restored_grants(home, "--everything", "--at", moment)
         claim(found == ({"ann": ["redis"]}, True), "an archive without a history gives only what is certain, and says so", found)
+
+
+def a_database_keeps_its_access_until_it_is_dropped():
+    with tempfile.TemporaryDirectory() as directory, Cluster(1) as cluster:
+        backup = Path(directory, "backup")
+        saved = create_closed_databases(cluster, "shop")
+        does(cluster, "backup", "create", backup)
+        with archiving(cluster, backup):
+            moment = wait_until_archived(cluster, backup)
+            wait_until_archived(cluster, backup)
+            run_as_root(cluster, "DROP DATABASE shop")
+            wait_until_archived(cluster, backup, keyspaces=["main"])
+        rewrite_as_version_12(backup, "user_history")  # so that the drop is the next known state
+        done = cluster.coterie("backup", "restore", backup, "--users", "--replace", "--keyspace", "shop", "--at", moment, "--scratch", directory)
+        claim(done.code == 0 and "The users changed between" in done.err, "the moment is between two states", done)
+        found = access_to(cluster, "shop")
+        claim(found == saved, "the drop counts as no revocation", found)
 
 
 def a_backup_that_does_not_record_authentication_needs_a_statement():
@@ -156,6 +173,7 @@ def patterns_do_not_cover_copies_of_main():
 if __name__ == "__main__":
     main(
         a_point_in_time_has_the_users_of_that_time,
+        a_database_keeps_its_access_until_it_is_dropped,
         a_backup_that_does_not_record_authentication_needs_a_statement,
         patterns_do_not_cover_copies_of_main,
     )

@@ -44,10 +44,11 @@ void NoteArchived(const Json& saved, std::string_view what) {
              what);
 }
 
-/// What protects the data comes before any of it.
-Status RestoreAccess(const BackupOptions& options, const BackupManifest& manifest,
-                     const std::vector<const BackedUpKeyspace*>& keyspaces,
-                     const BackupMoment& at) {
+/// What protects the data comes before any of it. Returns the users whose access the restored
+/// keyspaces get; null: they keep the cluster's.
+Result<Json> RestoreAccess(const BackupOptions& options, const BackupManifest& manifest,
+                           const std::vector<const BackedUpKeyspace*>& keyspaces,
+                           const BackupMoment& at) {
   AccessRestore access{.cluster = options.cluster,
                        .manifest = manifest,
                        .keyspaces = keyspaces,
@@ -66,14 +67,14 @@ Status RestoreAccess(const BackupOptions& options, const BackupManifest& manifes
   COT_TRY(CheckAccessRestore(access));
   if (options.settings || options.everything)
     COT_TRY(RestoreRevocations(options.cluster, manifest));
-  if (access.users == nullptr) return Ok();
+  if (access.users == nullptr) return Json();
   NoteArchived(then.users, "users");
   for (const std::string& warning : {then.uncertainty, then.shortfall}) {
     if (!warning.empty()) fmt::print(stderr, "Warning: {}\n", warning);
   }
   COT_ASSIGN(const std::string told, RestoreUsers(access));
   fmt::print(ProgressStream(options), "{}", told);
-  return Ok();
+  return access.in_place ? then.users : Json();
 }
 
 bool RestoresWholeCluster(const BackupOptions& options) {
@@ -225,8 +226,8 @@ Result<Json> RestoreData(const BackupOptions& options, AdminSession& session, Op
   COT_ASSIGN(const EffectsCut cut, PlanEffects(options, session, backup, keyspaces, at));
   // It lasts until all keyspaces are back, since a saga or a view in one writes to others.
   BackgroundPause background(options.cluster);
-  COT_ASSIGN(const RestoreSpec spec, RestoreSpecOf(options, background));
-  COT_TRY(RestoreAccess(options, backup.manifest, keyspaces, at));
+  COT_ASSIGN(RestoreSpec spec, RestoreSpecOf(options, background));
+  COT_ASSIGN(const Json users, RestoreAccess(options, backup.manifest, keyspaces, at));
   const std::string selected = options.bucket + options.table;
   Json restored = Json::Array();
   std::vector<std::string> by_range;
@@ -234,6 +235,11 @@ Result<Json> RestoreData(const BackupOptions& options, AdminSession& session, Op
     const std::string& to = options.as.empty() && selected.empty() ? from->name : options.as;
     if (options.at.empty() && !IsArchiveUsedUp(cut, *from))
       fmt::print(stderr, "{}", UnusedArchiveText(*from));
+    const auto restore_access = [&options, &users, from](bool narrow) {
+      return users.IsNull() ? Ok()
+                            : RestoreDatabaseAccess(options.cluster, users, from->name, narrow);
+    };
+    spec.before_swap = [restore_access](std::int64_t) { return restore_access(/*narrow=*/true); };
     Result<std::string> done;
     if (cut.members.contains(from)) {
       done = RestoreAtCut(spec, session, backup, *from, to, cut, options.scratch);
@@ -246,6 +252,7 @@ Result<Json> RestoreData(const BackupOptions& options, AdminSession& session, Op
     // "Not applied" would deny the keyspaces before it.
     if (!done && !restored.items().empty()) done.error().outcome = Outcome::kUnknown;
     if (!done) return std::unexpected(done.error());
+    COT_TRY(restore_access(/*narrow=*/false));
     if (options.format == OutputFormat::kText) {
       fmt::print("{}", *done);
     } else if (!selected.empty()) {

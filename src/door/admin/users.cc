@@ -21,6 +21,7 @@
 #include "node/control/users_codec.h"
 #include "node/node.h"
 #include "security/base64.h"
+#include "sql/catalog/common_database_record.h"
 #include "sql/catalog/privileges.h"
 #include "sql/state/key_grants.h"
 
@@ -145,7 +146,8 @@ Result<Edit> EditOf(const Texts& texts) {
   return Bad(
       "'do' is add_user, remove_user, set_password, set_limits, grant, revoke, add_role, "
       "remove_role, "
-      "grant_role, revoke_role, enable, disable, copy, check_restore or restore.");
+      "grant_role, revoke_role, enable, disable, copy, check_restore, restore or "
+      "restore_database.");
 }
 
 json::Value ExternalAccountJson(const access::User& user) {
@@ -236,27 +238,77 @@ runtime::Task<Status> EndEarlierTokens(Call* call, std::string removals) {
 }
 
 access::RestoreOptions RestoreOptionsOf(const Call& call, const Texts& texts) {
-  access::RestoreOptions options{.everything = Get(texts, "everything") == "yes",
-                                 .replace = Get(texts, "replace") == "yes",
-                                 .same_cluster = Get(texts, "same_cluster") == "yes",
-                                 .caller = call.user ? call.user->user : ""};
-  const std::string keyspaces = Get(texts, "keyspaces");
-  for (std::string_view rest = keyspaces; !rest.empty();)
-    options.keyspaces.emplace(text::Cut(rest, '\n'));
-  return options;
+  return {.everything = Get(texts, "everything") == "yes",
+          .replace = Get(texts, "replace") == "yes",
+          .same_cluster = Get(texts, "same_cluster") == "yes",
+          .caller = call.user ? call.user->user : ""};
 }
 
-/// CONNECT is also a grant of its holder, which must match the record of a restored database.
-void RestoreConnectGrants(const Users& from, const std::string& database, Users& users) {
+Result<Users> CopiedUsersIn(const Texts& texts) {
+  const auto bytes = security::FromBase64(Get(texts, "copy"));
+  control::Users message;
+  if (!bytes || !message.ParseFromString(*bytes))
+    return Bad("'copy' is what a backup has of users.");
+  return node::FromProto(message);
+}
+
+std::string DatabaseRecordIn(const Users& users, const std::string& database) {
+  const auto found = users.databases.find(database);
+  return found == users.databases.end() ? "" : found->second;
+}
+
+/// Gives a database the record that it has in `from`, and the grants that stand for CONNECT. With
+/// `narrow`, it only loses what `from` denies.
+void CopyDatabaseAccess(const Users& from, const std::string& database, bool narrow, Users& users) {
+  std::string record = DatabaseRecordIn(from, database);
+  if (narrow) record = sql::CommonDatabaseRecord(record, DatabaseRecordIn(users, database));
+  users.databases.erase(database);
+  if (!record.empty()) users.databases[database] = std::move(record);
   for (const access::Principal& one : AllPrincipals(users)) {
     const std::optional<access::Principal> saved = FindPrincipal(from, one.id());
     const access::Holder holder{.role = one.role != nullptr, .name = std::string(one.name)};
     for (const access::Grant& grant : {sql::ConnectGrant(database), sql::GuestGrant(database)}) {
-      const bool had = saved && std::ranges::contains(saved->grants(), grant);
-      std::ignore =
-          had ? access::AddGrant(users, holder, grant) : access::RemoveGrant(users, holder, grant);
+      if (!saved || !std::ranges::contains(saved->grants(), grant)) {
+        std::ignore = access::RemoveGrant(users, holder, grant);
+      } else if (!narrow) {
+        std::ignore = access::AddGrant(users, holder, grant);
+      }
     }
   }
+}
+
+/// After access::Restore has made `users` of `before`. `keyspaces`, one on a line, are about to be
+/// restored. Those that exist still hold their own data, and wait for RestoreDatabaseAccess.
+void PrepareDatabaseAccess(const Call& call, const Users& before, const Users& from,
+                           std::string_view keyspaces, Users& users) {
+  const auto exists = [&call](const std::string& name) {
+    return call.parts.control != nullptr && call.parts.control->map()->Find(name) != nullptr;
+  };
+  for (const auto& [name, record] : from.databases) {
+    if (!name.empty() && !before.databases.contains(name) && !exists(name))
+      CopyDatabaseAccess(from, name, /*narrow=*/false, users);
+  }
+  while (!keyspaces.empty()) {
+    const std::string name(text::Cut(keyspaces, '\n'));
+    CopyDatabaseAccess(exists(name) ? before : from, name, /*narrow=*/false, users);
+  }
+}
+
+/// A restore sends it with "narrow" before clients can see the data of "keyspace", and without
+/// once the earlier data is gone.
+AsyncResponse RestoreDatabaseAccess(Call* call, Texts texts) {
+  COT_CO_ASSIGN(const Users from, CopiedUsersIn(texts));
+  const std::string keyspace = Get(texts, "keyspace");
+  if (keyspace.empty()) co_return Bad("'keyspace' is required.");
+  bool changed = false;
+  const auto copy = [&](Users& users) -> Status {
+    const Users before = users;
+    CopyDatabaseAccess(from, keyspace, Get(texts, "narrow") == "yes", users);
+    changed = users != before;
+    return Ok();
+  };
+  COT_CO_TRY(co_await call->parts.access->TryChange(copy, call->deadline, call->author()));
+  co_return JsonReply({{"changed", changed}, {"enabled", call->parts.access->users().enabled}});
 }
 
 json::Object RestoredJson(const access::Restored& done) {
@@ -272,12 +324,7 @@ json::Object RestoredJson(const access::Restored& done) {
 
 /// "copy" and "removals" are from CopyUsers. With `check`, it changes nothing.
 AsyncResponse RestoreUsers(Call* call, Texts texts, bool check) {
-  const auto bytes = security::FromBase64(Get(texts, "copy"));
-  control::Users message;
-  if (!bytes || !message.ParseFromString(*bytes)) {
-    co_return Bad("'copy' is what a backup has of users.");
-  }
-  const Users from = node::FromProto(message);
+  COT_CO_ASSIGN(const Users from, CopiedUsersIn(texts));
   const std::string secret = security::RandomBytes(kSecretBytes);
   const bool has_keys = std::ranges::any_of(
       from.users, [](const auto& one) { return !one.second.access_key_mask.empty(); });
@@ -297,11 +344,9 @@ AsyncResponse RestoreUsers(Call* call, Texts texts, bool check) {
   if (ends_tokens) COT_CO_TRY(co_await EndEarlierTokens(call, Get(texts, "removals")));
   std::vector<std::string> with_keys;
   const auto restore = [&](Users& users) -> Status {
-    std::set<std::string> databases = options.keyspaces;
-    if (!options.replace)
-      std::erase_if(databases, [&](const auto& name) { return users.databases.contains(name); });
+    const Users before = users;
     COT_ASSIGN(done, access::Restore(users, from, secret, options));
-    for (const std::string& database : databases) RestoreConnectGrants(from, database, users);
+    PrepareDatabaseAccess(*call, before, from, Get(texts, "keyspaces"), users);
     if (keeps_keys) with_keys = node::ImportAccessKeys(from, done.with_saved_keys, users);
     return Ok();
   };
@@ -372,6 +417,7 @@ AsyncResponse ChangeUsers(Call* call) {
   }
   if (what == "restore" || what == "check_restore")
     co_return co_await RestoreUsers(call, texts, /*check=*/what != "restore");
+  if (what == "restore_database") co_return co_await RestoreDatabaseAccess(call, texts);
   COT_CO_ASSIGN(Edit edit, EditOf(texts));
   if (what == "set_limits") COT_CO_TRY(co_await RequireUserLimits(call));
   COT_CO_TRY(co_await ApplyEdit(call, std::move(edit)));
