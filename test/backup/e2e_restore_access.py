@@ -186,7 +186,8 @@ def create_closed_databases(cluster, *names):
     enable_authentication(cluster)
     run_as_root(cluster, *(f"CREATE USER {user} PASSWORD 'secret'" for user in ("ann", "bob", "cy")))
     for name in names:
-        run_as_root(cluster, f"CREATE DATABASE {name} OWNER bob", f"REVOKE CONNECT ON DATABASE {name} FROM PUBLIC", f"GRANT CONNECT ON DATABASE {name} TO ann")
+        run_as_root(cluster, f"CREATE DATABASE {name} OWNER bob", f"REVOKE CONNECT ON DATABASE {name} FROM PUBLIC",
+                    f"GRANT CONNECT ON DATABASE {name} TO ann")
     access = access_to(cluster, names[0])
     claim(access[0] == "bob" and access[2] == ["ann", "bob"], "the database is closed to others", access)
     return access

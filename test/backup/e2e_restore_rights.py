@@ -79,7 +79,8 @@ def a_database_keeps_its_access_until_it_is_dropped():
             run_as_root(cluster, "DROP DATABASE shop")
             wait_until_archived(cluster, backup, keyspaces=["main"])
         rewrite_as_version_12(backup, "user_history")  # so that the drop is the next known state
-        done = cluster.coterie("backup", "restore", backup, "--users", "--replace", "--keyspace", "shop", "--at", moment, "--scratch", directory)
+        done = cluster.coterie("backup", "restore", backup, "--users", "--replace", "--keyspace", "shop", "--at", moment,
+                               "--scratch", directory)
         claim(done.code == 0 and "The users changed between" in done.err, "the moment is between two states", done)
         found = access_to(cluster, "shop")
         claim(found == saved, "the drop counts as no revocation", found)
