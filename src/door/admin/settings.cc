@@ -205,6 +205,9 @@ AsyncResponse ChangeSetting(Call* call) {
                    "join_token: with authentication, it can be optional only if nodes must show "
                    "certificates.");
   }
+  // The keyspace may just have been created through another node.
+  if (!of.keyspace.empty() && call->parts.control->map()->Find(of.keyspace) == nullptr)
+    COT_CO_TRY(co_await call->parts.control->Newest(call->deadline));
   COT_CO_ASSIGN(const std::string value, Checked(*call->parts.control->map(), of, texts["value"]));
   COT_CO_TRY(co_await call->node.operators().Set(of, value, call->deadline));
   co_return JsonReply(
