@@ -72,9 +72,8 @@ Status ClusterChanges::RecordUsers(BackupManifest& manifest, bool copies,
   if (manifest.users.IsNull()) return Ok();
   const std::uint64_t sent_ms = now_ms();
   // The node first catches up with the control keyspace.
-  COT_ASSIGN(
-      const Json newest,
-      AskCluster(cluster_, {.method = "GET", .path = "/restore-progress"}, kClusterChangesTimeout));
+  COT_ASSIGN(const Json newest, AskCluster(cluster_, {.method = "GET", .path = "/restore-progress"},
+                                           kClusterChangesTimeout));
   const auto version = static_cast<std::uint64_t>(newest["users_version"].Int());
   if (version == 0 && !copies) return Ok();
   if (version != 0 && version == users_version_) {

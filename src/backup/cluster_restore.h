@@ -16,7 +16,7 @@ struct ClusterRestoreOptions {
   bool keep_revisions = false;
   bool dry_run = false;
   bool source_had_no_auth = false;  ///< as in AccessRestore
-  std::FILE* out = stdout;  ///< gets the plan and the progress
+  std::FILE* out = stdout;          ///< gets the plan and the progress
 };
 
 struct ClusterRestoreReport {

@@ -204,7 +204,7 @@ SqlResult<PolicyConditions> Binder::BindPolicies(const TablePtr& table, ColumnId
   Exprs permissive;
   PolicyConditions out;
   const Authority::Expanding expanding{.table = table->oid(), .outer = authority_.expanding};
-  const auto bind = [&](bool restrictive) -> SqlStatus {
+  const auto bind_policies = [&](bool restrictive) -> SqlStatus {
     for (const catalog::Policy& policy : table->stored.policies()) {
       const catalog::PolicyExpression* const expression =
           ExpressionFor(policy, *actor, command, clause);
@@ -221,7 +221,7 @@ SqlResult<PolicyConditions> Binder::BindPolicies(const TablePtr& table, ColumnId
     return {};
   };
   const TableUses uses_before = uses_;
-  COT_TRY(bind(/*restrictive=*/false));
+  COT_TRY(bind_policies(/*restrictive=*/false));
   // As in PostgreSQL, the other permissive policies then do not run, and need no privileges.
   if (std::ranges::any_of(permissive, AdmitsEveryRow)) {
     permissive = {Expr::Constant(type_oid::kBool, Datum(true))};
@@ -229,7 +229,7 @@ SqlResult<PolicyConditions> Binder::BindPolicies(const TablePtr& table, ColumnId
     std::erase_if(uses_, [&](const auto& one) { return !uses_before.contains(one.first); });
     for (const auto& [oid, use] : uses_before) uses_[oid] = use;
   }
-  COT_TRY(bind(/*restrictive=*/true));
+  COT_TRY(bind_policies(/*restrictive=*/true));
   ExprPtr any = permissive.size() == 1
                     ? permissive[0]
                     : Expr::Make(Expr::Kind::kOr, type_oid::kBool, std::move(permissive));
