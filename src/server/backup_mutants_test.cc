@@ -19,7 +19,7 @@ TEST(BackupMutants, OrderedKeyspace) {
 }
 
 TEST(BackupMutants, PartitionedKeyspace) {
-  const TestSelection tests{{"server/backup_sim_test.cc"}, "*APartitioned*"};
+  const TestSelection tests{{"server/backup_sim_test.cc"}, "*WhatIsRead*"};
   EXPECT_TRUE(Detects(tests, active_backup_mutant, BackupMutant::kReadNow));
 }
 

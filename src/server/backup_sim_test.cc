@@ -476,6 +476,10 @@ Task<void> BackUpSlowly(World* world, Backup* backup) {
     }
     last = block->last;
     backup->blocks.push_back(bytes);
+    if (backup->blocks.size() == 1) {  // the last block would have this key
+      const std::string put = co_await Transact(world, R"({"op":"put","key":"zz","value":"1000"})");
+      EXPECT_NE(put.find("true"), std::string::npos) << put;
+    }
     int moved = 0;
     runtime::Scope tellers;
     tellers.Spawn(MoveMoney(world, 1, &moved));

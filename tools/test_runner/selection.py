@@ -17,7 +17,7 @@ GOLDEN_RATIO = 0.6180339887498949  # its multiples, modulo 1, spread evenly
 AREA_SOURCES = {
     "applications": "examples/",
     "backup": "src/(backup|(cli|service)/backup)/",
-    "compatibility": "proto/|src/base/feature|test/(golden|surface)/",
+    "compatibility": "proto/|src/(base/feature|service/migration/)|test/(golden|surface)/",
     "console": "console/|src/door/admin/",
     "cql": "src/(cql|door/cql|(model|service)/tables|model/cells)/",
     "deployment": "deploy/|tools/package/|src/cli/(start|config)/",
