@@ -158,16 +158,16 @@ def grows_and_shrinks():
               len(rows["results"][0]["items"]), clients.rows)
 
 
-def the_log_escapes_a_binary_key():
+def the_log_omits_the_key_of_a_split():
     with SqlCluster(nodes=1, table_shards=0) as demo:
         demo.psql("n1", "CREATE TABLE t (k bytea PRIMARY KEY, v text)",
                   r"INSERT INTO t SELECT '\xc3a9fe'::bytea || n::text::bytea, md5(n::text) FROM generate_series(1, 3000) n")
         limited = demo.coterie("shard", "limit", "postgres", "--split-bytes", "64KiB")
         claim(limited.code == 0, "shards are to be small", limited)
         log = (demo.directory / "n1.log").read_bytes
-        wait_for("a split within the table is logged", lambda: "é".encode() in log())
-        claim("é\\xfe".encode() in log(), "only the byte that is no character is escaped")
+        wait_for("splits within the table are logged", lambda: log().count(b"has split off") >= 3)
+        claim("é".encode() not in log() and b"xfe" not in log(), "the keys at which it splits are not")
 
 
 if __name__ == "__main__":
-    main(grows_and_shrinks, the_log_escapes_a_binary_key)
+    main(grows_and_shrinks, the_log_omits_the_key_of_a_split)
