@@ -27,6 +27,8 @@ namespace coterie::cli {
 namespace {
 
 constexpr std::int64_t kEndOfArchiveMs = std::numeric_limits<std::int64_t>::max();
+/// A longer interval between two states may hide a revocation that came well before a drop.
+constexpr std::int64_t kDropIntervalMsMax = 10'000;
 
 /// `users`, without the newer state that it may have as its member `archived`.
 Json UserState(const Json& users, std::int64_t from_ms, std::int64_t until_ms) {
@@ -77,8 +79,9 @@ void UndoDatabaseDrop(const access::Users& before, const std::string& name, acce
 Result<Json> CommonUserState(const BackupManifest& manifest, const Json& earlier, Json later) {
   COT_ASSIGN(access::Users before, SavedUsers(earlier));
   COT_ASSIGN(access::Users after, SavedUsers(later));
+  const bool is_brief = later["from_ms"].Int() - earlier["until_ms"].Int() <= kDropIntervalMsMax;
   for (const auto& [name, record] : before.databases) {
-    if (!after.databases.contains(name) &&
+    if (is_brief && !after.databases.contains(name) &&
         WasDatabaseDropped(manifest, name, record, earlier, later))
       UndoDatabaseDrop(before, name, after);
   }
@@ -126,8 +129,8 @@ std::string UncertaintyText(std::int64_t from_ms, std::int64_t until_ms) {
   return fmt::format(
       "The users changed between {} and {}, and the archive does not say exactly when. Only the "
       "users and rights that lasted throughout are restored, and a user whose roles or Redis "
-      "rules changed may be disabled. A database that was dropped in that time gets the "
-      "privileges that it had at the start.",
+      "rules changed may be disabled. If that time exceeds 10 s, a database that was dropped in "
+      "it is restored without its owner and its grants.",
       from_ms == 0 ? "the backup" : time(from_ms), time(until_ms));
 }
 

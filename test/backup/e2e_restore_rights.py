@@ -1,11 +1,13 @@
 #!/usr/bin/env python3
 """A restore gives nobody more than they had: not at a point in time, not from an older backup, and not through a Redis pattern."""
 
+import contextlib
 import json
 import re
 import shlex
 import tarfile
 import tempfile
+from datetime import UTC, datetime
 from pathlib import Path
 
 from backup.e2e_restore_access import ROOT, access_to, add_users, create_closed_databases, enable_authentication, run_as_root
@@ -18,14 +20,21 @@ from support.procedures import NEWEST_VERSION, Cluster, active_versions, archivi
 FLAG = "--source-had-no-auth"
 
 
-def rewrite_as_version_12(backup, *members):
-    """Removes members that the manifests of version 12 lack."""
+@contextlib.contextmanager
+def edited_manifest(backup):
     path = backup / "manifest.json"
     manifest = json.loads(path.read_text())
-    for name in (*members, "checksum"):
-        del manifest[name]
+    del manifest["checksum"]
+    yield manifest
     text = json.dumps(manifest, separators=(",", ":"))[:-1]
     path.write_text(f'{text},"checksum":"{crc32c(text.encode()):08x}"}}\n')
+
+
+def rewrite_as_version_12(backup, *members):
+    """Removes members that the manifests of version 12 lack."""
+    with edited_manifest(backup) as manifest:
+        for name in members:
+            del manifest[name]
 
 
 def grants_of_users(cluster):
@@ -78,12 +87,23 @@ def a_database_keeps_its_access_until_it_is_dropped():
             wait_until_archived(cluster, backup)
             run_as_root(cluster, "DROP DATABASE shop")
             wait_until_archived(cluster, backup, keyspaces=["main"])
-        rewrite_as_version_12(backup, "user_history")  # so that the drop is the next known state
-        done = cluster.coterie("backup", "restore", backup, "--users", "--replace", "--keyspace", "shop", "--at", moment,
-                               "--scratch", directory)
-        claim(done.code == 0 and "The users changed between" in done.err, "the moment is between two states", done)
-        found = access_to(cluster, "shop")
-        claim(found == saved, "the drop counts as no revocation", found)
+
+        def restored_access():
+            done = cluster.coterie("backup", "restore", backup, "--users", "--replace", "--keyspace", "shop", "--at", moment,
+                                   "--scratch", directory)
+            claim(done.code == 0 and "The users changed between" in done.err, "the moment is between two states", done)
+            return access_to(cluster, "shop")
+
+        with edited_manifest(backup) as manifest:
+            moment_ms = int(datetime.fromisoformat(moment).replace(tzinfo=UTC).timestamp() * 1000)
+            before, after = manifest["user_history"][-2:]
+            before["until_ms"], after["from_ms"] = moment_ms - 1, moment_ms + 1000
+        found = restored_access()
+        claim(found == saved, "a drop just after the moment counts as no revocation", found)
+        run_as_root(cluster, "DROP DATABASE shop")
+        rewrite_as_version_12(backup, "user_history")
+        found = restored_access()
+        claim(found[2] == [], "without a history, any grant may have been revoked before the moment", found)
 
 
 def a_backup_that_does_not_record_authentication_needs_a_statement():
