@@ -182,7 +182,11 @@ def acl_categories_cover_what_they_do_in_redis(demo):
 
 def names_of_any_bytes_outlive_a_restart(demo):
     names = [("é" * 128).encode(), "€".encode() * 80 + b"\xe2\x82", b"\xff\xfe", b"\xed\xa0\x80", b"\xc0\xaf"]
-    client = Client(demo.host, RAFT)
+    database = 20  # key patterns do not cover `main`
+    created = demo.coterie("keyspace", "create", "names", "--replication", "raft", "--redis-database", database)
+    claim(created.code == 0, "a Redis database is created", created)
+    wait_for("it is served", lambda: Client(demo.host, database)("DBSIZE") == 0)
+    client = Client(demo.host, database)
     for name in names:
         claim(client("ACL", "SETUSER", name, "on", b">" + name, b"~" + name + b"*", b"&" + name, "+@all") == "OK", "a user is created")
         claim(client("XGROUP", "CREATE", name, name, 0, "MKSTREAM") == "OK" and client("SADD", name + b"s", name * 40) == 1, "keys are")
@@ -195,8 +199,8 @@ def names_of_any_bytes_outlive_a_restart(demo):
     demo.done("role", "add", "é" * 128)
     for action in ("kill", "restart"):
         claim(demo.coterie("fault", action, "n1").code == 0, f"fault {action}")
-    wait_for("the node serves again", lambda: Client(demo.host, RAFT)("FCALL", "f", 0) == 1)
-    client = Client(demo.host, RAFT)
+    wait_for("the node serves again", lambda: Client(demo.host, database)("FCALL", "f", 0) == 1)
+    client = Client(demo.host, database)
     claim(description in client("FUNCTION", "LIST")[0][5][0], "the function has its description")
     claim(set(names) <= set(client("ACL", "USERS")), "the users are there")
     for name in names:
