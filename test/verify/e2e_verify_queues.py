@@ -52,14 +52,15 @@ def drop_delete(once, request, forward):
 
 
 def skip_lock(once, request, forward):
-    """One consumer gets its messages with a lock that has expired."""
+    """Consumers get their messages with a lock that has expired, until one tries to delete such a message. One that releases it instead
+    makes the next delivery a correct one."""
+    if action_of(request) == "DeleteMessage" and body_of(request)["ReceiptHandle"] == "0-0-0":
+        once()
     if action_of(request) != "ReceiveMessage" or once.happened:
         return forward(request)
     response = forward(with_body(request, body_of(request) | {"VisibilityTimeout": 0}))
-    if body_of(response).get("Messages") and once():
-        # Its deletes must not remove the messages before the next consumer comes.
-        return success({"Messages": [one | {"ReceiptHandle": "0-0-0"} for one in body_of(response)["Messages"]]})
-    return response
+    # Their deletes must not remove the messages before the next consumer comes.
+    return success({"Messages": [one | {"ReceiptHandle": "0-0-0"} for one in body_of(response).get("Messages", [])]})
 
 
 def store_repetition(once, request, forward):
