@@ -1,32 +1,10 @@
 # Tests of whole clusters: real processes and unmodified clients. Each has loopback addresses of its own (demo_cluster.py), and none
 # asserts on time, so they run side by side. TIMEOUT only ends a hang; claims.py has a lower limit that also says where it was.
 
-# A script's area is the name of its folder. This table has the areas of the scripts that are not in an area's folder.
-set(COTERIE_SCRIPT_AREAS
-    "backup=e2e_backup.*"
-    "deployment=package"
-    "etcd=e2e_(etcdctl|from_etcd|check_perf)"
-    "events=e2e_events"
-    "http=e2e_(feed|gateway|outbox|ranges|sagas|txn|views)"
-    "kafka=e2e_(kafka|streams)|franz_go_tests|kafka_kills"
-    "operations=e2e_(help|malformed|mended|operate|process|refusals|shards|status|upgrade)"
-    "postgres=e2e_(isolation|postgres_software|prepared|sql)|tpcc"
-    "queues=e2e_(queue|sqs)"
-    "redis=e2e_(redis.*|scripts)"
-    "replication=e2e_(bft|convergent|faults|primary|read_levels|sites)|failover|judge/.*"
-    "resources=e2e_lanes"
-    "security=e2e_(secure_clients|tls|users)")
-
+# A script's area is the name of its folder.
 function(coterie_script_area script out)
   cmake_path(GET script PARENT_PATH folder)
   cmake_path(GET folder FILENAME area)
-  foreach(entry ${COTERIE_SCRIPT_AREAS})
-    string(REPLACE "=" ";" pair ${entry})
-    list(GET pair 1 pattern)
-    if(script MATCHES "^(${pattern})\\.py$")
-      list(GET pair 0 area)
-    endif()
-  endforeach()
   if(NOT area)
     message(FATAL_ERROR "test/${script} has no area. Move it into the folder of its area.")
   endif()
@@ -88,7 +66,7 @@ file(GLOB_RECURSE scripts RELATIVE ${CMAKE_CURRENT_SOURCE_DIR} CONFIGURE_DEPENDS
 # These are declared one by one below.
 list(FILTER scripts EXCLUDE REGEX "e2e_(rollback|upgrade)\\.py")
 list(FILTER scripts EXCLUDE REGEX "e2e_(mesh_peer|cql_jaeger|cql_peer|encryption|leaderless_splits|regions|sql_leases|sql_runs)\\.py")
-foreach(script ${scripts} failover.py package.py tpcc.py)
+foreach(script ${scripts} replication/failover.py deployment/package.py protocols/postgres/tpcc.py)
   cmake_path(GET script STEM name)
   coterie_cluster_test(${name} ${script})
 endforeach()
@@ -114,7 +92,7 @@ set_tests_properties(redis8_peers PROPERTIES LABELS "peers;redis" TIMEOUT 1500 E
 coterie_test_needs(redis8_peers node_redis_peer_test)
 
 # Longer runs of subjects that also have a short run above, and large third-party programs.
-coterie_cluster_test(kafka_transactions_long e2e_kafka.py ENVIRONMENT TRANSACTIONAL_PRODUCERS=32 PACKAGES kafka_clients)
+coterie_cluster_test(kafka_transactions_long protocols/kafka/e2e_kafka.py ENVIRONMENT TRANSACTIONAL_PRODUCERS=32 PACKAGES kafka_clients)
 coterie_cluster_test(damaged_reads_long operations/e2e_damaged_reads.py ENVIRONMENT FLIPS=1000)
 coterie_cluster_test(damage_under_load_long operations/damage_under_load_long.py)
 coterie_cluster_test(golden_long compatibility/e2e_golden.py ENVIRONMENT LONG=1 TIMEOUT 2400)
@@ -127,14 +105,14 @@ add_test(NAME build_previous_release COMMAND sh -c "exec tools/build-older.sh ${
          WORKING_DIRECTORY ${CMAKE_SOURCE_DIR})
 set_tests_properties(build_previous_release PROPERTIES FIXTURES_SETUP previous_release RESOURCE_LOCK ninja LABELS "build;long" TIMEOUT 14400)
 set(older_binary ${CMAKE_SOURCE_DIR}/${older}/build/release/coterie)
-coterie_cluster_test(upgrade_long e2e_upgrade.py ARGS --old ${older_binary} PACKAGES previous_release)
+coterie_cluster_test(upgrade_long compatibility/e2e_upgrade.py ARGS --old ${older_binary} PACKAGES previous_release)
 coterie_cluster_test(rollback_long compatibility/e2e_rollback.py ARGS --old ${older_binary} PACKAGES previous_release)
 coterie_cluster_test(hand_over_long operations/hand_over_long.py)
-coterie_cluster_test(sagas_long e2e_sagas.py ENVIRONMENT ORDERS=1000)
-coterie_cluster_test(tls_rotation_long e2e_tls.py ENVIRONMENT ROTATION_SECONDS=180)
-coterie_cluster_test(franz_go_long franz_go_tests.py PACKAGES kafka_clients)
-coterie_cluster_test(kafka_kills_long kafka_kills.py PACKAGES kafka_clients)
-coterie_cluster_test(package_machines_long package.py ENVIRONMENT LONG=1)
+coterie_cluster_test(sagas_long protocols/http/e2e_sagas.py ENVIRONMENT ORDERS=1000)
+coterie_cluster_test(tls_rotation_long security/e2e_tls.py ENVIRONMENT ROTATION_SECONDS=180)
+coterie_cluster_test(franz_go_long protocols/kafka/franz_go_tests.py PACKAGES kafka_clients)
+coterie_cluster_test(kafka_kills_long protocols/kafka/kafka_kills.py PACKAGES kafka_clients)
+coterie_cluster_test(package_machines_long deployment/package.py ENVIRONMENT LONG=1)
 coterie_cluster_test(cql_jaeger_long applications/e2e_cql_jaeger.py PACKAGES cql_clients jaeger)
 coterie_cluster_test(debezium_long applications/debezium.py PACKAGES debezium)
 coterie_cluster_test(files_hadoop_long applications/files_hadoop.py PACKAGES hadoop spark)
@@ -247,7 +225,7 @@ coterie_sanitized_cluster_test(protocols/files/e2e_files.py listings conditional
 coterie_sanitized_cluster_test(protocols/mesh/e2e_mesh_discovery.py dns_answers fields bad_input)
 coterie_sanitized_cluster_test(protocols/mesh/e2e_mesh_grpc.py clients_balance bad_requests)
 coterie_sanitized_cluster_test(protocols/queues/e2e_sqs_api.py message_ids dead_letter)
-coterie_sanitized_cluster_test(e2e_ranges.py by_hand)
+coterie_sanitized_cluster_test(protocols/http/e2e_ranges.py by_hand)
 
 coterie_script_test(postgres_source_packages protocols/postgres/fetch_source.py LABELS packages ARGS ${CMAKE_BINARY_DIR}/postgres_source)
 set_tests_properties(postgres_source_packages PROPERTIES FIXTURES_SETUP postgres_source)

@@ -25,8 +25,7 @@ BUILD = zlib.crc32(str(BINARY).encode())
 NUMBER = TESTS.index(TEST) if TEST in TESTS else len(TESTS)
 NETWORK = f"127.{20 + BUILD % 58 * 4 + NUMBER // 250}.{1 + NUMBER % 250}"
 # In the SQL tests and the applications, this many tables and indexes of a database get a shard each, as they would in a large one.
-IS_SQL_TEST = (TEST.parent in (HERE / "protocols/postgres", HERE / "applications") or
-               TEST.stem in ("e2e_isolation", "e2e_postgres_software", "e2e_prepared", "e2e_sql", "e2e_views", "tpcc"))
+IS_SQL_TEST = TEST.parent in (HERE / "protocols/postgres", HERE / "applications") or TEST.stem == "e2e_views"
 TABLE_SHARDS = int(os.environ.get("TABLE_SHARDS", 2000 if IS_SQL_TEST else 0))
 
 

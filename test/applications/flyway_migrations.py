@@ -2,7 +2,7 @@
 """Flyway, unmodified, migrates, validates, repairs and cleans a database. flyway/ has the program and the migrations."""
 
 from demo_cluster import BINARY, HERE, claim, main, run, wait_for
-from e2e_sql import SqlCluster
+from protocols.postgres.e2e_sql import SqlCluster
 from software import fetched
 
 PACKAGES = BINARY.parent / "flyway"

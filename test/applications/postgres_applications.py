@@ -7,7 +7,7 @@ import re
 import sys
 
 from demo_cluster import BINARY, HERE, claim, main, run, wait_for
-from e2e_sql import SqlCluster
+from protocols.postgres.e2e_sql import SqlCluster
 from software import fetched
 
 SOURCES = HERE / "applications/postgres_applications"

@@ -8,7 +8,7 @@ import subprocess
 import urllib.request
 
 from demo_cluster import claim, main, wait_for
-from e2e_sql import SqlCluster
+from protocols.postgres.e2e_sql import SqlCluster
 from protocols.postgres.e2e_sql_activity import wait_until
 from protocols.postgres.e2e_sql_sessions import expect, refusal, session
 

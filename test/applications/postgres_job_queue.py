@@ -7,7 +7,7 @@ import os
 
 from applications.postgres_applications import PACKAGES, SOURCES, claim_finished, new_database
 from demo_cluster import claim, does, main, run, wait_for
-from e2e_sql import SqlCluster
+from protocols.postgres.e2e_sql import SqlCluster
 from resources.workloads import Node
 from software import fetched
 

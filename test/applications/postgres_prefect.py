@@ -3,7 +3,7 @@
 
 from applications.postgres_applications import SOURCES, claim_finished, new_database, python
 from demo_cluster import claim, main, run
-from e2e_sql import SqlCluster
+from protocols.postgres.e2e_sql import SqlCluster
 
 
 def prefect_runs_flows(demo):

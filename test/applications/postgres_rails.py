@@ -8,7 +8,7 @@ import shutil
 
 from applications.postgres_applications import wait_for_ordinary_role
 from demo_cluster import HERE, claim, main, run, wait_for
-from e2e_sql import SqlCluster
+from protocols.postgres.e2e_sql import SqlCluster
 
 APPLICATION = HERE / "applications/postgres_applications/rails"
 

@@ -4,7 +4,7 @@ messages and users through GIN indexes."""
 
 from applications.postgres_applications import SOURCES, claim_finished, new_database, python
 from demo_cluster import main, run, wait_for
-from e2e_sql import SqlCluster
+from protocols.postgres.e2e_sql import SqlCluster
 
 
 def synapse_chats_and_searches(demo):

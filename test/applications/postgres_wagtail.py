@@ -3,7 +3,7 @@
 
 from applications.postgres_applications import SOURCES, claim_finished, new_database, python
 from demo_cluster import main
-from e2e_sql import SqlCluster
+from protocols.postgres.e2e_sql import SqlCluster
 
 
 def wagtail_searches_pages(demo):

@@ -8,7 +8,7 @@ import time
 import urllib.request
 
 from demo_cluster import BINARY, NETWORK, DemoCluster, claim, does, main, run, wait_for
-from e2e_kafka import kcat
+from protocols.kafka.e2e_kafka import kcat
 from protocols.mesh.mesh_support import at, send, start
 from software import fetched
 from support.browser import chromium

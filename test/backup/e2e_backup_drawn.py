@@ -17,7 +17,7 @@ import psycopg2
 
 from backup.e2e_backup_incremental import UNKNOWN, Chain
 from demo_cluster import claim, does, main, wait_for
-from e2e_sql import SqlCluster
+from protocols.postgres.e2e_sql import SqlCluster
 
 SEEDS = [int(seed) for seed in os.environ.get("SEEDS", "1").split(",")]
 NODES = int(os.environ.get("NODES", "1"))

@@ -11,7 +11,7 @@ from concurrent.futures import ThreadPoolExecutor
 import psycopg2
 
 from demo_cluster import claim, does, main, wait_for
-from e2e_sql import SqlCluster
+from protocols.postgres.e2e_sql import SqlCluster
 
 ROWS = 24_000
 OBJECTS, OBJECT_BYTES = 100, 200_000

@@ -2,7 +2,7 @@
 """Scripts that set up and list SQL privileges with format version 10 keep working, during the upgrade and after it."""
 
 from demo_cluster import claim, does, main, wait_for
-from e2e_sql import SqlCluster
+from protocols.postgres.e2e_sql import SqlCluster
 from protocols.postgres.e2e_sql_integrity import ask
 from protocols.postgres.e2e_sql_sessions import expect, session
 

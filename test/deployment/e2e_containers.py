@@ -10,7 +10,7 @@ from pathlib import Path
 import yaml
 
 from demo_cluster import BINARY, claim, main, skip
-from machines import Machines
+from deployment.machines import Machines
 
 SOURCE = Path(__file__).resolve().parents[2]
 NODES, HOST = (1, 2, 3), 4

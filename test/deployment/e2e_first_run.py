@@ -6,7 +6,7 @@ import shutil
 from pathlib import Path
 
 from demo_cluster import BINARY, claim, main, skip
-from machines import Machines
+from deployment.machines import Machines
 
 PACKAGED = Path(__file__).resolve().parents[2] / "tools/package/coterie.toml"
 ALL_OPEN = (

@@ -22,7 +22,7 @@ import redis
 
 from claims import HERE, claim, main, skip, wait_for
 from demo_cluster import BINARY, run
-from machines import Machines
+from deployment.machines import Machines
 from software import fetched
 from support.redis_client import PLAIN
 

@@ -16,8 +16,8 @@ import yaml
 from demo_cluster import AT_END, BINARY, claim, main, run, skip, wait_for
 from deployment.kubernetes_model import NAMESPACE, Cluster
 from deployment.oci_image import UnpackedImage
-from machines import Machines
-from package import build
+from deployment.machines import Machines
+from deployment.package import build
 from software import fetched
 
 PACKAGES = BINARY.parent / "helm_peers"

@@ -13,8 +13,8 @@ import tempfile
 from pathlib import Path
 
 from demo_cluster import Running, claim, main, run, skip, wait_for
-from machines import ENVIRONMENT, Machines
-from package import build, handbook
+from deployment.machines import ENVIRONMENT, Machines
+from deployment.package import build, handbook
 
 FILES = {
     "etc/passwd": "root:x:0:0::/root:/bin/sh\n",

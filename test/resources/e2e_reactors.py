@@ -15,7 +15,7 @@ import psycopg2
 import redis
 
 from demo_cluster import claim, does, main, run, wait_for
-from e2e_sql import SqlCluster
+from protocols.postgres.e2e_sql import SqlCluster
 from protocols.postgres.e2e_sql_integrity import ask
 from protocols.postgres.e2e_sql_sessions import expect, session
 from support.redis_client import plain_redis

@@ -13,7 +13,7 @@ from test_runner.costs import Costs
 
 RECENT_SECONDS = 12 * 3600
 GOLDEN_RATIO = 0.6180339887498949  # its multiples, modulo 1, spread evenly
-# The sources of each area (test/CMakeLists.txt), as patterns for the start of a path. A file below test/ belongs to its folder's area.
+# The sources of each area, as patterns for the start of a path. A file below test/ belongs to its folder's area.
 AREA_SOURCES = {
     "applications": "examples/",
     "backup": "src/(backup|(cli|service)/backup)/",
@@ -25,13 +25,14 @@ AREA_SOURCES = {
     "events": "src/(door/kurrent|(model|service)/events)/",
     "files": "src/(door/(s3|webhdfs)|(model|service)/files|storage/chunks)/",
     "http": "clients/|src/(door/admin|json|resilience|txn|model/ranges|service/(commit|feeds|saga|txn|views))/",
+    "judge": "src/(consensus|node|replication|storage)/",
     "kafka": "src/(door/kafka|(model|service)/streams)/",
     "mesh": "src/(mesh|door/(consul|dns|xds)|service/mesh)/",
     "operations": "src/(cli|client|health|keyspace|membership|node|placement|server|storage)/",
     "postgres": "src/(sql|door/postgres|txn|model/ranges|service/(relay|txn|views))/|test/sql/",
     "queues": "src/(door/queues|(model|service)/streams)/",
     "redis": "src/(import|(door|model|service)/redis|model/kv)/",
-    "replication": "src/(clock|consensus|crdt|model/(cells|proven)|net|node|replication|session|storage)/|test/judge/",
+    "replication": "src/(clock|consensus|crdt|model/(cells|proven)|net|node|replication|session|storage)/",
     "resources": "src/(base|door/common|net|node/quota|runtime)/",
     "security": "src/(access|door/common|encryption|node/access|security)/",
     "verify": "src/(check|verify|cli/verify)/",

@@ -4,7 +4,7 @@
 import sys
 
 from demo_cluster import NETWORK, DemoCluster, claim, does, main, wait_for
-from e2e_kafka import PACKAGES, java_tool
+from protocols.kafka.e2e_kafka import PACKAGES, java_tool
 from software import fetched
 
 if len(fetched(["python", "java"], PACKAGES)) < 2:

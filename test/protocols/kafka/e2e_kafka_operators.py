@@ -6,7 +6,7 @@ import json
 import time
 
 from demo_cluster import NETWORK, DemoCluster, claim, does, main, wait_for
-from e2e_kafka import PACKAGES, java_tool
+from protocols.kafka.e2e_kafka import PACKAGES, java_tool
 from protocols.kafka.kafka_wire import Broker, batch, batches
 from software import fetched
 

@@ -2,7 +2,7 @@
 """Only the first scan steps over deleted rows, EXPLAIN ANALYZE counts them, and an older snapshot still reads them."""
 
 from demo_cluster import claim, does, main, wait_for
-from e2e_sql import SqlCluster
+from protocols.postgres.e2e_sql import SqlCluster
 from protocols.postgres.e2e_sql_sizes import Client
 from resources.workloads import Node
 

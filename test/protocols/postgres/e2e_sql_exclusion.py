@@ -6,7 +6,7 @@ import random
 from concurrent.futures import ThreadPoolExecutor
 
 from demo_cluster import claim, main, wait_for
-from e2e_sql import SqlCluster
+from protocols.postgres.e2e_sql import SqlCluster
 from protocols.postgres.e2e_sql_integrity import LEVELS, NODES, ask
 from protocols.postgres.e2e_sql_sessions import expect, refusal, session
 

@@ -10,7 +10,7 @@ import urllib.request
 import psycopg2
 
 from demo_cluster import claim, does, main, wait_for
-from e2e_sql import SqlCluster
+from protocols.postgres.e2e_sql import SqlCluster
 from protocols.postgres.e2e_sql_sizes import Client
 
 ROWS = 60_000

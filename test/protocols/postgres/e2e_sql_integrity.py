@@ -8,7 +8,7 @@ from concurrent.futures import ThreadPoolExecutor
 import psycopg2
 
 from demo_cluster import claim, main, wait_for
-from e2e_sql import SqlCluster
+from protocols.postgres.e2e_sql import SqlCluster
 
 NODES = ("n1", "n2", "n3")
 LEVELS = ("READ COMMITTED", "REPEATABLE READ", "SERIALIZABLE")

@@ -6,7 +6,7 @@ import threading
 import psycopg2
 
 from demo_cluster import claim, does, main, run, wait_for
-from e2e_sql import SqlCluster
+from protocols.postgres.e2e_sql import SqlCluster
 
 
 def cursor_at(demo, node):

@@ -2,7 +2,7 @@
 """Lookups, foreign keys and cascades read their keys as lists, and a transaction may refer to any number of parents."""
 
 from demo_cluster import claim, main, wait_for
-from e2e_sql import SqlCluster
+from protocols.postgres.e2e_sql import SqlCluster
 from protocols.postgres.e2e_sql_sessions import refusal
 from protocols.postgres.e2e_sql_sizes import Client
 from resources.workloads import Node

@@ -7,7 +7,7 @@ import json
 import random
 
 from demo_cluster import claim, main, run, wait_for
-from e2e_sql import SqlCluster
+from protocols.postgres.e2e_sql import SqlCluster
 from protocols.postgres.e2e_sql_sizes import Client
 
 SIZE = 4_000_000  # more than a log entry holds

@@ -7,7 +7,7 @@ import random
 import re
 
 from demo_cluster import claim, does, main, wait_for
-from e2e_sql import SqlCluster
+from protocols.postgres.e2e_sql import SqlCluster
 from protocols.postgres.e2e_sql_pushdown import fetch, shards
 from protocols.postgres.e2e_sql_range_deletes import changes, metric, serve
 from protocols.postgres.e2e_sql_sessions import expect, session

@@ -2,7 +2,7 @@
 """A historical or stale read needs its privileges both now and at the time that it reads."""
 
 from demo_cluster import main, wait_for
-from e2e_sql import SqlCluster
+from protocols.postgres.e2e_sql import SqlCluster
 from protocols.postgres.e2e_sql_integrity import ask
 from protocols.postgres.e2e_sql_sessions import expect, refusal, session
 

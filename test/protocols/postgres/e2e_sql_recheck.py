@@ -10,7 +10,7 @@ from concurrent.futures import ThreadPoolExecutor
 import psycopg2
 
 from demo_cluster import claim, main, wait_for
-from e2e_sql import SqlCluster
+from protocols.postgres.e2e_sql import SqlCluster
 from protocols.postgres.e2e_sql_range_deletes import STREAM, active_version
 from protocols.postgres.e2e_sql_sessions import expect, refusal, session
 from protocols.postgres.sql_peer import run_beside_postgres

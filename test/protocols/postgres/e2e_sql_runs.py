@@ -12,7 +12,7 @@ from pathlib import Path
 import psycopg2
 
 from demo_cluster import claim, does, main, skip, small_disks, wait_for
-from e2e_sql import SqlCluster
+from protocols.postgres.e2e_sql import SqlCluster
 from protocols.postgres.e2e_sql_sizes import Client
 from resources.workloads import Node
 

@@ -14,7 +14,7 @@ from pathlib import Path
 import psycopg2
 
 from demo_cluster import claim, main, run, wait_for
-from e2e_sql import SqlCluster
+from protocols.postgres.e2e_sql import SqlCluster
 
 ROWS = 4000  # several times what 64 kB hold
 MANY = "SELECT md5(g::text) FROM generate_series(1, 12000, 2) g"

@@ -9,7 +9,7 @@ import subprocess
 import tempfile
 
 from demo_cluster import claim, does, main, run, wait_for
-from e2e_sql import SqlCluster
+from protocols.postgres.e2e_sql import SqlCluster
 from protocols.postgres.e2e_sql_round_trips import TPCB
 from protocols.postgres.e2e_sql_sessions import ask, expect, refusal, session
 

@@ -2,7 +2,7 @@
 """ALTER ROLE and ALTER DATABASE ... SET, and comments on roles and databases, on three nodes."""
 
 from demo_cluster import claim, main, run, wait_for
-from e2e_sql import SqlCluster
+from protocols.postgres.e2e_sql import SqlCluster
 from protocols.postgres.e2e_sql_integrity import ask
 from protocols.postgres.e2e_sql_sessions import expect, refusal, session
 

@@ -11,7 +11,7 @@ from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 from demo_cluster import claim, main, run, wait_for
-from e2e_sql import SqlCluster
+from protocols.postgres.e2e_sql import SqlCluster
 from protocols.postgres.e2e_sql_sessions import expect, refusal, session
 from support.tpcc_pgbench import Size, completed, population, violations, write_scripts
 

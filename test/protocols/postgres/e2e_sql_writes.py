@@ -2,7 +2,7 @@
 """Triggers, MERGE and deferrable constraints on more rows than fit in work_mem."""
 
 from demo_cluster import main, wait_for
-from e2e_sql import SqlCluster
+from protocols.postgres.e2e_sql import SqlCluster
 from protocols.postgres.e2e_sql_integrity import ask
 from protocols.postgres.e2e_sql_sessions import expect, refusal, session
 

@@ -7,7 +7,7 @@ from pathlib import Path
 import psycopg2
 
 from demo_cluster import claim, does, wait_for
-from e2e_sql import SqlCluster
+from protocols.postgres.e2e_sql import SqlCluster
 from protocols.postgres.e2e_sql_sessions import refusal
 
 MEMORY_MIB = 128

@@ -7,7 +7,7 @@ import time
 from pathlib import Path
 
 from demo_cluster import claim, does, main, wait_for
-from e2e_sql import SqlCluster
+from protocols.postgres.e2e_sql import SqlCluster
 from protocols.postgres.e2e_sql_key_lists import BEYOND_EXACT_LOCKS, connect, fill
 
 ROWS = int(os.environ.get("ROWS", "5000000"))

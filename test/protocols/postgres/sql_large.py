@@ -12,7 +12,7 @@ import time
 from pathlib import Path
 
 from demo_cluster import claim, main, run, wait_for
-from e2e_sql import SqlCluster
+from protocols.postgres.e2e_sql import SqlCluster
 from protocols.postgres.e2e_sql_sizes import Client, repeated
 
 ROWS = int(sys.argv.pop(2)) if len(sys.argv) > 2 else 1_000_000

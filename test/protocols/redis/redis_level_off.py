@@ -10,7 +10,7 @@ import os
 import time
 
 from demo_cluster import DemoCluster, claim, main, wait_for
-from e2e_redis import resident_mib
+from protocols.redis.e2e_redis import resident_mib
 from protocols.redis.e2e_redis_limits import Client
 
 SECONDS = int(os.environ.get("LOAD_SECONDS", "600"))

@@ -25,7 +25,7 @@ sys.argv[1:] = [options.binary]
 
 from demo_cluster import DemoCluster, claim, main, wait_for  # noqa: E402 (they read the command line)
 from support.redis_client import plain_redis  # noqa: E402
-from e2e_primary import create, leadership  # noqa: E402
+from replication.e2e_primary import create, leadership  # noqa: E402
 
 
 class Ledger:

@@ -8,7 +8,7 @@ from pathlib import Path
 from demo_cluster import BINARY, DemoCluster, claim, main, run, wait_for
 from software import fetched, work_while_a_node_dies
 
-SOURCES = Path(__file__).resolve().parent / "secure_clients"
+SOURCES = Path(__file__).resolve().parents[1] / "secure_clients"
 PACKAGES = BINARY.parent / "secure_clients"
 USER, PASSWORD = "app", "pa:ss"
 

@@ -11,7 +11,7 @@ from pathlib import Path
 from demo_cluster import BINARY, DemoCluster, claim, main, wait_for
 from software import fetched, work_while_a_node_dies
 
-SOURCES = Path(__file__).resolve().parent / "kurrent_clients"
+SOURCES = Path(__file__).resolve().parents[2] / "kurrent_clients"
 PACKAGES = BINARY.parent / "kurrent_clients"
 
 # language: command, environment, sections

@@ -14,7 +14,7 @@ from pathlib import Path
 
 from demo_cluster import DemoCluster, claim, main, run, skip, wait_for
 
-CLIENTS = Path(__file__).parent.parent / "clients"
+CLIENTS = Path(__file__).parents[2] / "clients"
 sys.path.insert(0, str(CLIENTS / "python"))
 import coterie_bft  # noqa: E402
 

@@ -9,7 +9,7 @@ import urllib.request
 
 from demo_cluster import DemoCluster, claim, main, run, wait_for
 from support.redis_client import plain_redis
-from e2e_ranges import create, transact
+from protocols.http.e2e_ranges import create, transact
 
 EACH, ACCOUNTS = 100, ["alice", "bob", "mallory", "trent", "victor"]
 

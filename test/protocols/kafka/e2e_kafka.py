@@ -9,7 +9,7 @@ from pathlib import Path
 from demo_cluster import BINARY, DemoCluster, claim, main, run
 from software import fetched, work_while_a_node_dies
 
-SOURCES = Path(__file__).resolve().parent / "kafka_clients"
+SOURCES = Path(__file__).resolve().parents[2] / "kafka_clients"
 PACKAGES = BINARY.parent / "kafka_clients"
 JAVA_OPTIONS = ["-Xmx256m", "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-cp", f"{PACKAGES}/java/lib/*:{PACKAGES}/java/classes"]
 TRANSACTIONS = [f"transactions-{number}" for number in range(int(os.environ.get("TRANSACTIONAL_PRODUCERS", 1)))]

@@ -8,7 +8,7 @@ from protocols.postgres.interleaving.servers import Servers, start_postgres
 from protocols.postgres.interleaving.specs import Spec
 from protocols.postgres.interleaving.verdicts import ABORTS, PERMITTED, UNSUPPORTED, WRONG, Verdict, summary
 
-SQL = Path(__file__).resolve().parent / "sql"
+SQL = Path(__file__).resolve().parents[2] / "sql"
 
 
 def strict_verdict(comparison):

@@ -15,7 +15,7 @@ import psycopg2
 import psycopg2.extras
 
 from demo_cluster import DemoCluster, claim, main, run, wait_for
-from e2e_ranges import connect
+from protocols.http.e2e_ranges import connect
 
 ACCOUNTS = 100_000  # pgbench's, at scale 1
 HOT_CLIENTS, HOT_ROWS, HOT_TURNS = 16, 100, 60

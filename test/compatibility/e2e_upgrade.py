@@ -20,7 +20,7 @@ import urllib.error
 import urllib.request
 from pathlib import Path
 
-sys.path.insert(0, str(Path(__file__).resolve().parent / "judge"))
+sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "judge"))
 
 from clients import Etcd, NotApplied, Redis, Unknown
 from demo_cluster import BINARY, NETWORK, claim, main, run, wait_for

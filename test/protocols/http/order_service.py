@@ -8,7 +8,7 @@ import sys
 import threading
 from pathlib import Path
 
-sys.path.insert(0, str(Path(__file__).resolve().parent.parent / "clients/python"))
+sys.path.insert(0, str(Path(__file__).resolve().parents[3] / "clients/python"))
 import coterie_participant as participant  # noqa: E402
 
 

@@ -17,7 +17,7 @@ import redis
 
 from demo_cluster import BINARY, DemoCluster, claim, does, main, wait_for
 from support.redis_client import plain_redis
-from e2e_ranges import create
+from protocols.http.e2e_ranges import create
 
 KEYS, SECONDS = 30, 25
 CLOCKS = 0.05  # nodes and this client read the same clock, and nodes agree on the middle of what they read

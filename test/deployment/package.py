@@ -20,10 +20,10 @@ from pathlib import Path
 from urllib.parse import unquote, urlsplit
 
 from demo_cluster import AT_END, BINARY, NETWORK, claim, main, run, skip, wait_for
-from machines import Machines
+from deployment.machines import Machines
 from deployment.oci_image import UnpackedImage
 
-SOURCE = Path(__file__).parent.parent
+SOURCE = Path(__file__).parents[2]
 BUILD = SOURCE / "tools" / "package" / "build.sh"
 HOST = f"{NETWORK}.51"
 

@@ -12,7 +12,7 @@ import psycopg2
 import redis
 
 from demo_cluster import DemoCluster, claim, main, run, wait_for
-from e2e_ranges import connect
+from protocols.http.e2e_ranges import connect
 
 CITIES = ["berlin", "lima", "oslo"]
 BY_CITY = ("SELECT value::json->>'city' AS city, count(*) AS n, sum((value::json->>'paid')::int) AS paid, max(key) AS last "

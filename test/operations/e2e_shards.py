@@ -10,7 +10,7 @@ import urllib.error
 import urllib.request
 
 from demo_cluster import DemoCluster, claim, main, wait_for
-from e2e_sql import SqlCluster
+from protocols.postgres.e2e_sql import SqlCluster
 
 ACCOUNTS = [f"{letter}-account" for letter in "bfjnrvz"]
 EACH = 100

@@ -8,7 +8,7 @@ from pathlib import Path
 from demo_cluster import BINARY, DemoCluster, main, run, wait_for
 from software import fetched, work_while_a_node_dies
 
-SOURCES = Path(__file__).resolve().parent / "postgres_software"
+SOURCES = Path(__file__).resolve().parents[2] / "postgres_software"
 PACKAGES = BINARY.parent / "postgres_software"
 
 # language: command, environment, sections

@@ -11,7 +11,7 @@ from software import fetched, work_while_a_node_dies
 from support.redis_client import plain_redis
 
 MAIN = 1  # the demo's raft keyspace
-SOURCES = Path(__file__).resolve().parent / "redis_software"
+SOURCES = Path(__file__).resolve().parents[2] / "redis_software"
 PACKAGES = BINARY.parent / "redis_software"
 
 # language: command, environment, sections
