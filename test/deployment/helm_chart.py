@@ -15,8 +15,8 @@ import yaml
 
 from demo_cluster import AT_END, BINARY, claim, main, run, skip, wait_for
 from deployment.kubernetes_model import NAMESPACE, Cluster
-from deployment.oci_image import UnpackedImage
 from deployment.machines import Machines
+from deployment.oci_image import UnpackedImage
 from deployment.package import build
 from software import fetched
 

@@ -9,8 +9,8 @@ from concurrent.futures import ThreadPoolExecutor
 import psycopg2
 
 from demo_cluster import claim, does, main, wait_for
-from protocols.postgres.e2e_sql import SqlCluster
 from operations.e2e_catch_up import metric
+from protocols.postgres.e2e_sql import SqlCluster
 from protocols.postgres.e2e_sql_integrity import ask
 from protocols.postgres.e2e_sql_sessions import expect, refusal, session
 

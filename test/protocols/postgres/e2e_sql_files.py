@@ -18,9 +18,9 @@ import zipfile
 import psycopg2
 
 from demo_cluster import claim, does, main, wait_for
-from protocols.postgres.e2e_sql import SqlCluster
 from protocols.files.files_support import code_of, connect, read, send
 from protocols.postgres import sql_peer
+from protocols.postgres.e2e_sql import SqlCluster
 from protocols.postgres.external_support import (
     LARGE_BYTES,
     Sql,

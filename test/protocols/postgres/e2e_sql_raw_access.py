@@ -7,8 +7,8 @@ import http.client
 import json
 
 from demo_cluster import claim, does, main, run, wait_for
-from protocols.postgres.e2e_sql import SqlCluster
 from protocols.kafka.kafka_wire import Broker
+from protocols.postgres.e2e_sql import SqlCluster
 from protocols.postgres.e2e_sql_integrity import ask
 from protocols.postgres.e2e_sql_row_security import coterie_as, http_as, login
 from protocols.postgres.e2e_sql_sessions import expect, refusal, session

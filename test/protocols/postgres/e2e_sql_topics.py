@@ -8,8 +8,8 @@ import json
 import random
 
 from demo_cluster import claim, does, main, run, wait_for
-from protocols.postgres.e2e_sql import SqlCluster
 from protocols.kafka.kafka_wire import Broker, batch
+from protocols.postgres.e2e_sql import SqlCluster
 from protocols.postgres.external_support import (
     LARGE_BYTES,
     Sql,

@@ -16,8 +16,8 @@ import psycopg2
 
 from compatibility import e2e_golden
 from demo_cluster import claim, does, fill_disks, main, skip, small_disks, wait_for
-from protocols.postgres.e2e_sql import SqlCluster
 from golden.loopback import isolate
+from protocols.postgres.e2e_sql import SqlCluster
 from protocols.postgres.e2e_sql_ingest import COLUMNS, InterruptedRows, copy, lines, records, serving
 from protocols.postgres.e2e_sql_sizes import Client
 
