@@ -20,9 +20,19 @@ if(CCACHE)
 endif()
 
 # -Wno-cpp: Debian's Abseil includes <ciso646>, about which libstdc++ warns.
-add_compile_options(-Wall -Wextra -Wshadow -Wnon-virtual-dtor -Wno-missing-field-initializers -Wno-cpp -Werror
-                    -fno-omit-frame-pointer -fstack-protector-strong
-                    -ffile-prefix-map=${CMAKE_SOURCE_DIR}/=)
+add_compile_options(-Wno-cpp -fno-omit-frame-pointer -fstack-protector-strong -ffile-prefix-map=${CMAKE_SOURCE_DIR}/=)
+if(CMAKE_CXX_COMPILER_ID STREQUAL Clang)
+  add_compile_options(-Wall -Wextra -Wshadow -Wnon-virtual-dtor -Wno-missing-field-initializers -Werror)
+  set(COTERIE_PCH_SUFFIX .pch)
+  set(COTERIE_PCH_MAKE -Xclang -fno-pch-timestamp -fpch-instantiate-templates)
+  set(COTERIE_PCH_USE -include-pch @.pch)
+else()
+  # The warnings are clang's job. This one is about the frames that GCC makes for coroutines.
+  add_compile_options(-Wno-subobject-linkage)
+  # GCC adds the suffix itself.
+  set(COTERIE_PCH_SUFFIX .gch)
+  set(COTERIE_PCH_USE -Winvalid-pch -fpch-preprocess -include @)
+endif()
 add_compile_definitions(_GLIBCXX_ASSERTIONS)
 
 if(COTERIE_SANITIZE STREQUAL "address+undefined")
@@ -46,7 +56,7 @@ file(CONFIGURE OUTPUT ${CMAKE_BINARY_DIR}/precompiled/packages.txt CONTENT "${CO
 # FLAGS. Its .sum is what ccache takes for its content: the file itself names the folder that it was made in.
 function(coterie_precompile name header)
   cmake_path(ABSOLUTE_PATH header BASE_DIRECTORY ${CMAKE_SOURCE_DIR}/cmake/precompiled)
-  set(out ${CMAKE_BINARY_DIR}/precompiled/${name}.pch)
+  set(out ${CMAKE_BINARY_DIR}/precompiled/${name}${COTERIE_PCH_SUFFIX})
   get_directory_property(options COMPILE_OPTIONS)
   get_directory_property(definitions COMPILE_DEFINITIONS)
   list(TRANSFORM definitions PREPEND -D)
@@ -56,7 +66,7 @@ function(coterie_precompile name header)
   list(JOIN compile " " preprocess)
   add_custom_command(
     OUTPUT ${out} ${out}.sum
-    COMMAND ${COTERIE_COMPILER_ENVIRONMENT} ${compile} -o ${out} -Xclang -fno-pch-timestamp -fpch-instantiate-templates -MD -MT ${out} -MF ${out}.d
+    COMMAND ${COTERIE_COMPILER_ENVIRONMENT} ${compile} -o ${out} ${COTERIE_PCH_MAKE} -MD -MT ${out} -MF ${out}.d
     COMMAND sh -c "${preprocess} -E -P -dD | sha256sum >${out}.sum"
     DEPENDS ${header} ${CMAKE_SOURCE_DIR}/cmake/precompiled/common.h ${CMAKE_BINARY_DIR}/precompiled/packages.txt
     DEPFILE ${out}.d VERBATIM)
@@ -72,13 +82,15 @@ coterie_precompile(unoptimized module.h -DFMT_SHARED -O0)
 function(coterie_use_precompiled target name)
   get_property(flags TARGET coterie_precompiled_${name} PROPERTY COTERIE_FLAGS)
   target_compile_options(${target} PRIVATE ${flags})
-  set(file ${CMAKE_BINARY_DIR}/precompiled/${name}.pch)
+  list(TRANSFORM COTERIE_PCH_USE REPLACE @ ${CMAKE_BINARY_DIR}/precompiled/${name} OUTPUT_VARIABLE use)
   if(ARGN)
+    list(JOIN use "$<SEMICOLON>" use)
     # The copies of a library share its generated sources.
     set_property(SOURCE ${ARGN} TARGET_DIRECTORY ${target} APPEND PROPERTY
-                 COMPILE_OPTIONS "$<$<STREQUAL:$<TARGET_PROPERTY:NAME>,${target}>:-include-pch$<SEMICOLON>${file}>")
+                 COMPILE_OPTIONS "$<$<STREQUAL:$<TARGET_PROPERTY:NAME>,${target}>:${use}>")
   else()
-    target_compile_options(${target} PRIVATE "SHELL:-include-pch ${file}")
+    list(JOIN use " " use)
+    target_compile_options(${target} PRIVATE "SHELL:${use}")
   endif()
   add_dependencies(${target} coterie_precompiled_${name})
 endfunction()

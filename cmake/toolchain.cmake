@@ -9,13 +9,16 @@ endif()
 execute_process(COMMAND ${GXX} -print-libgcc-file-name OUTPUT_VARIABLE libgcc OUTPUT_STRIP_TRAILING_WHITESPACE COMMAND_ERROR_IS_FATAL ANY)
 file(REAL_PATH ${libgcc} libgcc)
 cmake_path(GET libgcc PARENT_PATH gcc_directory)
-add_compile_options(--gcc-install-dir=${gcc_directory})
-add_link_options(--gcc-install-dir=${gcc_directory})
+if(CMAKE_CXX_COMPILER_ID STREQUAL Clang)
+  set(standard_library --gcc-install-dir=${gcc_directory})
+endif()
+add_compile_options(${standard_library})
+add_link_options(${standard_library})
 
 # Otherwise only the finished binary would show that the loader finds an older libstdc++. Waiting on an atomic needs that of GCC 16.
 try_run(exit_code compiled
         SOURCE_FROM_CONTENT runtime.cc "#include <atomic>\nint main() { std::atomic<int> value(1); value.wait(0); value.notify_one(); }\n"
-        COMPILE_DEFINITIONS --gcc-install-dir=${gcc_directory} LINK_OPTIONS --gcc-install-dir=${gcc_directory}
+        COMPILE_DEFINITIONS ${standard_library} LINK_OPTIONS ${standard_library}
         NO_CACHE COMPILE_OUTPUT_VARIABLE output RUN_OUTPUT_VARIABLE run_output)
 if(NOT compiled)
   message(FATAL_ERROR "${CMAKE_CXX_COMPILER} cannot use the standard library in ${gcc_directory}:\n${output}")

@@ -47,6 +47,17 @@ inline constexpr bool kIsValue<std::unexpected<E>> = false;
 template <class E>
 inline constexpr bool kIsValue<ForwardedError<E>> = false;
 
+// The built-in traits compile faster than the library's, but GCC accepts none in a signature.
+template <class T, class... From>
+concept Constructible = __is_constructible(T, From...);
+template <class From, class To>
+concept Convertible = __is_convertible(From, To);
+template <class T, class U>
+concept Same = __is_same(T, U);
+template <class U, class T>
+concept ValueFor =
+    (kIsValue<__remove_cvref(U)> || __is_same(__remove_cvref(U), T)) && __is_constructible(T, U);
+
 /// What does not depend on the type of the value. The derived class destroys the error.
 template <class E>
 class State {
@@ -86,25 +97,21 @@ class Expected : public expected_internal::State<E> {
   using value_type = T;
 
   Expected()
-    requires(__is_constructible(T))
+    requires expected_internal::Constructible<T>
       : Base(nullptr), stored() {}
-  template <class U = T>
-    requires((expected_internal::kIsValue<__remove_cvref(U)> || __is_same(__remove_cvref(U), T)) &&
-             __is_constructible(T, U))
+  template <expected_internal::ValueFor<T> U = T>
   explicit(!__is_convertible(U, T)) Expected(U&& value) noexcept(__is_nothrow_constructible(T, U))
       : Base(nullptr), stored(std::forward<U>(value)) {}
 
   Expected(std::unexpected<E>&& failure) noexcept : Base(failure.Release()) {}
   Expected(ForwardedError<E> failure) noexcept : Base(ErrorBox<E>::Move(*failure.error)) {}
-  template <class G>
-    requires(__is_convertible(G, E))
+  template <expected_internal::Convertible<E> G>
   Expected(const std::unexpected<G>& failure) noexcept : Base(Base::Convert(failure.error())) {}
-  template <class G>
-    requires(__is_convertible(G, E))
+  template <expected_internal::Convertible<E> G>
   Expected(ForwardedError<G> failure) noexcept : Base(Base::Convert(*failure.error)) {}
 
   Expected(const Expected& other)
-    requires(__is_constructible(T, const T&))
+    requires expected_internal::Constructible<T, const T&>
       : Base(other.CopyError()) {
     if (this->error_ == nullptr) ::new (Storage()) T(other.stored);
   }
@@ -112,8 +119,9 @@ class Expected : public expected_internal::State<E> {
     if (this->error_ == nullptr) ::new (Storage()) T(std::move(other.stored));
   }
   template <class U, class G>
-    requires(!__is_same(Expected<U, G>, Expected) && !__is_same(Expected<U, G>, T) &&
-             __is_constructible(T, U) && __is_convertible(G, E))
+    requires(!expected_internal::Same<Expected<U, G>, Expected> &&
+             !expected_internal::Same<Expected<U, G>, T> &&
+             expected_internal::Constructible<T, U> && expected_internal::Convertible<G, E>)
   explicit(!__is_convertible(U, T)) Expected(Expected<U, G> other)
       : Base(other ? nullptr : Base::Convert(std::move(other.error()))) {
     if (this->error_ == nullptr) ::new (Storage()) T(std::move(*other));
@@ -171,17 +179,14 @@ class Expected<void, E> : public expected_internal::State<E> {
   Expected() noexcept : Base(nullptr) {}
   Expected(std::unexpected<E>&& failure) noexcept : Base(failure.Release()) {}
   Expected(ForwardedError<E> failure) noexcept : Base(ErrorBox<E>::Move(*failure.error)) {}
-  template <class G>
-    requires(__is_convertible(G, E))
+  template <expected_internal::Convertible<E> G>
   Expected(const std::unexpected<G>& failure) noexcept : Base(Base::Convert(failure.error())) {}
-  template <class G>
-    requires(__is_convertible(G, E))
+  template <expected_internal::Convertible<E> G>
   Expected(ForwardedError<G> failure) noexcept : Base(Base::Convert(*failure.error)) {}
 
   Expected(const Expected& other) noexcept : Base(other.CopyError()) {}
   Expected(Expected&& other) noexcept : Base(other.MoveError()) {}
-  template <class G>
-    requires(__is_convertible(G, E))
+  template <expected_internal::Convertible<E> G>
   Expected(const Expected<void, G>& other) noexcept
       : Base(other ? nullptr : Base::Convert(other.error())) {}
   Expected& operator=(Expected other) noexcept {
