@@ -154,19 +154,10 @@ TEST(Conditions, RaisedHoldUntilCleared) {
   EXPECT_TRUE(conditions.Holds(ConditionKind::kContradiction));
 }
 
-// The nodes of a release could not read a feature that was added to its version later. These counts
-// therefore never change: give a new feature the next version.
-TEST(Features, ReleasedVersionsAreClosed) {
-  const auto features_of = [](std::uint32_t version) {
-    int count = 0;
-    for (std::size_t i = 0; i < std::size(kFeatureVersions); ++i)
-      count += HasFeature(version, static_cast<Feature>(i)) ? 1 : 0;
-    return count;
-  };
-  EXPECT_EQ(features_of(9), 37);
-  EXPECT_EQ(features_of(10), 64);
-  EXPECT_EQ(features_of(11), 119);
-  EXPECT_EQ(features_of(12), 174);
+// The nodes of a release could not read a feature that was added to its version later, and its own
+// features need no gates.
+TEST(Features, BelongToTheUnreleasedVersion) {
+  for (const std::uint32_t version : kFeatureVersions) EXPECT_EQ(version, kPreviousVersion + 1);
 }
 
 }  // namespace

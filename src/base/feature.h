@@ -1,13 +1,17 @@
 #pragma once
 
-// What each format version adds to commands, records and messages. A released version is closed: a
-// new feature gets the next one, and raises kNewestVersion (node/host/config.h) to it.
+// What the unreleased format version adds to commands, records and messages. Writers have one
+// format otherwise: a release deletes the rows of feature_table.inc with their gates, and raises
+// kPreviousVersion. The next new feature raises kNewestVersion (node/host/config.h).
 
 #include <cstdint>
 
 namespace coterie {
 
-/// Something that nodes of older versions cannot read. The enumerators' values are never stored.
+/// The format version of the previous release, which is the oldest that a serving cluster has.
+inline constexpr std::uint32_t kPreviousVersion = 12;
+
+/// Something that the previous release cannot read. The enumerators' values are never stored.
 enum class Feature : std::uint8_t {
 #define COT_FEATURE(name, version) name,
 #include "base/feature_table.inc"

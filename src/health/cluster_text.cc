@@ -33,6 +33,7 @@ std::string StateText(const NodeView& node) {
     const ErrorCode why = node.report.error().code;
     const bool distrust = why == ErrorCode::kUntrusted || why == ErrorCode::kNeedsTls;
     state = distrust ? "not trusted" : why == ErrorCode::kTimedOut ? "no answer" : "unreachable";
+    if (why == ErrorCode::kOldFormat) state = "waits for the other nodes' upgrade";
   }
   if (node.standing == Standing::kOutside) return "not a member, " + state;
   if (node.standing == Standing::kDraining) return "draining, " + state;

@@ -38,7 +38,7 @@ Section ObservedInRanges() {
             "serializable transactions across all shards; transactions that share no key may be "
             "ordered differently from real time, by up to the clock skew, unless `strict` is set"},
            {"SQL messaging",
-            "from format version 12, the records and events that an SQL transaction publishes are "
+            "the records and events that an SQL transaction publishes are "
             "stored exactly once if it commits, and otherwise never; they appear after its rows, "
             "and in commit order within a partition; at most one committed transaction consumes a "
             "record for a group"},

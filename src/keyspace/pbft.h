@@ -3,7 +3,6 @@
 #include <cstdint>
 #include <vector>
 
-#include "base/feature.h"
 #include "keyspace/explain.h"
 #include "keyspace/promise.h"
 
@@ -16,11 +15,8 @@ constexpr bool IsByzantine(const Promise& promise) {
 /// Of 3f + 1 replicas, how many may lie.
 constexpr std::uint32_t LiarsOf(const Promise& promise) { return (promise.replicas - 1) / 3; }
 
-/// Whether its replicas stay on the machines where they were placed first.
-constexpr bool StaysPut(const Promise& promise, std::uint32_t active_version) {
-  return IsByzantine(promise) && !HasFeature(active_version, Feature::kPbftMoves);
-}
-/// Whether they move only off machines that go: each move is another roster that clients follow.
+/// Whether its replicas move only off machines that go: each move is another roster that clients
+/// follow.
 constexpr bool MovesSeldom(const Promise& promise) { return IsByzantine(promise); }
 
 /// Its `write` is how many failure domains its replicas need: as many as there are replicas, or 1

@@ -16,7 +16,7 @@ namespace coterie::keyspace {
 inline constexpr std::size_t kNameBytesMax = 64;
 inline constexpr std::uint32_t kReplicasMax = 15;
 inline constexpr std::uint32_t kShardsMax = 1024;
-/// The limit of a keyspace that is partitioned by range, from version 11.
+/// The limit of a keyspace that is partitioned by range.
 inline constexpr std::uint32_t kRangeShardsMax = 1'000'000;
 inline constexpr std::uint32_t kRedisDatabaseMax = 1023;
 inline constexpr std::size_t kSplitKeyBytesMax = 1024;

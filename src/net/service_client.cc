@@ -6,7 +6,6 @@
 #include <utility>
 #include <vector>
 
-#include "base/feature.h"
 #include "runtime/sync.h"
 #include "security/context.h"
 #include "security/credentials.h"
@@ -25,14 +24,6 @@ std::string AuthorityOf(const HttpUrl& url) {
 }
 
 }  // namespace
-
-Status CheckCallable(const HttpUrl& url, bool has_certificate, std::uint32_t active_version) {
-  if (HasFeature(active_version, Feature::kServiceHostNames)) return Ok();
-  if (IsIpAddress(url.address.host) && (has_certificate || !url.tls)) return Ok();
-  return Fail(ErrorCode::kInvalidArgument,
-              "Host names in URLs, and https in a cluster without TLS, need all nodes to be "
-              "upgraded.");
-}
 
 Task<Result<ServiceClient::StreamPtr>> ServiceClient::Connect(runtime::Address service,
                                                               Instant deadline) {

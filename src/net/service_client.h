@@ -14,10 +14,6 @@
 
 namespace coterie::net {
 
-/// Refuses a URL that nodes older than format version 10 cannot call, until all are upgraded: one
-/// with a host name, or https in a cluster without certificates. Error kInvalidArgument.
-Status CheckCallable(const HttpUrl& url, bool has_certificate, std::uint32_t active_version);
-
 /// Calls users' services by URL. The host name is resolved for each call, and is sent in Host and
 /// as SNI. An https server needs a certificate for the URL's host from the cluster's CA or from one
 /// of the system's. If the host is an IP address, any node certificate of the cluster will also do.

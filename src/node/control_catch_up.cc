@@ -18,6 +18,7 @@ runtime::Task<void> CatchUpNode(runtime::World* world, Peers* peers,
                                 std::vector<std::string>* missing) {
   while (world->Now() < deadline) {
     const auto reply = co_await peers->Call(node->id, Method::kCatchUpControl, "", deadline);
+    // The previous release has no such method.
     if (reply || reply.error().code == ErrorCode::kUnimplemented) co_return;
     if (world->Now() + kCatchUpRetryPause >= deadline) break;
     co_await runtime::Sleep(world->executor(), kCatchUpRetryPause);

@@ -4,24 +4,14 @@
 #include <fmt/ranges.h>
 
 #include <algorithm>
-#include <optional>
 #include <utility>
 
 #include "base/feature.h"
 #include "clock/wall_interval.h"
-#include "keyspace/events.h"
-#include "keyspace/pbft.h"
-#include "keyspace/placement_rules.h"
-#include "keyspace/redis_database.h"
-#include "keyspace/sites.h"
-#include "keyspace/streams.h"
-#include "keyspace/tables.h"
-#include "keyspace/traits.h"
 #include "node/control/apply.h"
 #include "node/control/apply_schema.h"
 #include "node/control/founding.h"
 #include "node/control/hold_names.h"
-#include "node/control/large_cluster.h"
 #include "node/control/removed_accounts.h"
 #include "node/control/shard_limit.h"
 #include "node/control/users_codec.h"
@@ -40,45 +30,7 @@ namespace coterie::node {
 
 namespace {
 constexpr Duration kPatience = 5s;
-constexpr Duration kElection = 3s;  // longer than one takes
 constexpr Duration kLook = 1s;
-constexpr const char* kOlderNodes =
-    "Not every node is known to run a version that has keyspaces of this kind: `coterie status` "
-    "names those that do not; after a start it takes a second.";
-constexpr const char* kNoUsersYet =
-    "Not every node is known to run a version that has users: `coterie status` names those that do "
-    "not; after a start it takes a second.";
-
-constexpr const char* kNoPoliciesYet =
-    "Not every node is known to run a version that has this: `coterie status` names those that do "
-    "not; after a start it takes a second.";
-
-/// The first version that has such keyspaces: nodes of earlier ones stop at a command that they do
-/// not know.
-std::uint32_t SinceOf(const keyspace::Promise& promise) {
-  if (promise.split_at.size() >= keyspace::kShardsMax)
-    return MinVersionOf(Feature::kManyRangeShards);
-  if (!keyspace::IsDefault(promise.placement)) return MinVersionOf(Feature::kPlacement);
-  if (keyspace::HoldsRedis(promise)) return MinVersionOf(Feature::kRedisModel);
-  if (keyspace::HoldsStreams(promise)) return MinVersionOf(Feature::kStreams);
-  if (keyspace::HoldsEvents(promise)) return MinVersionOf(Feature::kEvents);
-  if (keyspace::HoldsTables(promise)) return MinVersionOf(Feature::kTables);
-  if (promise.partition != keyspace::Partition::kUsual) return MinVersionOf(Feature::kRangeShards);
-  if (keyspace::IsByzantine(promise)) return MinVersionOf(Feature::kPbft);
-  if (keyspace::HasSites(promise)) return MinVersionOf(Feature::kMultiLeader);
-  const auto* kind = keyspace::FindTraits(ToText(promise.replication));
-  return kind != nullptr && kind->appointed ? MinVersionOf(Feature::kAppointedLeaders) : 0;
-}
-
-/// The Redis database of `main` for AddMainEntry. nullopt: these keyspaces need no such entry.
-std::optional<std::uint32_t> MainEntryOf(const std::vector<keyspace::Promise>& keyspaces) {
-  const auto main = std::ranges::find(keyspaces, kMainKeyspace, &keyspace::Promise::name);
-  const std::uint32_t number = main == keyspaces.end() ? kLegacyMainDatabase : main->redis_database;
-  const bool unnumbered = std::ranges::any_of(keyspaces, [](const keyspace::Promise& promise) {
-    return promise.redis_database == keyspace::kNoRedisDatabase;
-  });
-  return unnumbered || number != kLegacyMainDatabase ? std::optional(number) : std::nullopt;
-}
 
 /// Whether a founder has reported a version below `wanted`. One that is still down does not
 /// count: a majority must be able to start the cluster.
@@ -162,30 +114,7 @@ runtime::Task<Status> ControlKeyspace::ProposeCommand(std::string command, Insta
   co_return Only(std::move(done));
 }
 
-runtime::Task<Status> ControlKeyspace::AwaitVersion(std::uint32_t since, const char* otherwise,
-                                                    Instant deadline) {
-  const Instant give_up = std::min(deadline, world_.Now() + kElection);
-  while (state_.map()->active_version < since) {
-    if (const std::uint32_t held = held_version(); held != 0 && held < since) {
-      co_return Fail(ErrorCode::kUnimplemented,
-                     fmt::format("This needs format version {}, and the cluster is held at {}. Run "
-                                 "`coterie upgrade finalize`.",
-                                 since, held));
-    }
-    const bool notified = co_await state_.changed().WaitUntil(give_up);
-    if (!notified) co_return Fail(ErrorCode::kUnimplemented, otherwise);
-  }
-  co_return Ok();
-}
-
 runtime::Task<Status> ControlKeyspace::CreateKeyspace(keyspace::Promise promise, Instant deadline) {
-  COT_CO_TRY(co_await AwaitVersion(SinceOf(promise), kOlderNodes, deadline));
-  if (promise.redis_database == keyspace::kNoRedisDatabase &&
-      !HasFeature(state_.map()->active_version, Feature::kOptionalRedisDatabase)) {
-    promise.redis_database = 0;  // older nodes need a number: the lowest free one
-  }
-  if (!HasFeature(state_.map()->active_version, Feature::kDefaultReplicas))
-    promise.default_replicas = false;
   control::Command command;
   ToProto(promise, command.mutable_create_keyspace());
   if (command.ByteSizeLong() > kDeclarationBytesMax) {
@@ -206,7 +135,6 @@ runtime::Task<Status> ControlKeyspace::DropKeyspace(std::string name, Instant de
 runtime::Task<Status> ControlKeyspace::ChangeSchema(std::string keyspace, ShardId first_shard,
                                                     placement::TableSchema schema,
                                                     std::string dropped_table, Instant deadline) {
-  COT_CO_TRY(co_await AwaitVersion(MinVersionOf(Feature::kTables), kOlderNodes, deadline));
   control::Command command;
   command.mutable_change_schema()->set_keyspace(std::move(keyspace));
   command.mutable_change_schema()->set_first_shard(first_shard.value);
@@ -283,7 +211,6 @@ runtime::Task<std::string> ControlKeyspace::CatchUpWithKeys(Instant deadline) {
 }
 
 runtime::Task<Status> ControlKeyspace::ReplaceUsers(access::UsersPtr next, Instant deadline) {
-  COT_CO_TRY(co_await AwaitVersion(MinVersionOf(Feature::kUsers), kNoUsersYet, deadline));
   // A node that misses this change and restarts cut off would serve without a login.
   const bool enables = next->enabled && !state_.users()->enabled;
   if (enables) {
@@ -297,16 +224,12 @@ runtime::Task<Status> ControlKeyspace::ReplaceUsers(access::UsersPtr next, Insta
   }
   const access::UsersPtr from = state_.users();
   if (from->revision != next->revision) co_return Fail(ErrorCode::kStaleEpoch, "users");
-  bool ends_tokens = false;
-  if (HasFeature(state_.map()->active_version, Feature::kOidcProviders)) {
-    // The marks come first in the log, so that no node sees a removal without its mark.
-    const auto marks = NeededRemovalMarks(*from, *next, static_cast<std::int64_t>(DateSeconds()));
-    ends_tokens = !marks.empty();
-    for (const auto& [mark, date_s] : marks) {
-      if (RemovalDate(*state_.policy(), mark) >= date_s) continue;
-      const SettingName setting{"", mark};
-      COT_CO_TRY(co_await Set(setting, std::to_string(date_s), deadline));
-    }
+  // The marks come first in the log, so that no node sees a removal without its mark.
+  const auto marks = NeededRemovalMarks(*from, *next, static_cast<std::int64_t>(DateSeconds()));
+  for (const auto& [mark, date_s] : marks) {
+    if (RemovalDate(*state_.policy(), mark) >= date_s) continue;
+    const SettingName setting{"", mark};
+    COT_CO_TRY(co_await Set(setting, std::to_string(date_s), deadline));
   }
   control::Command command;
   ToProto(*from, *next, command.mutable_change_users());
@@ -321,34 +244,24 @@ runtime::Task<Status> ControlKeyspace::ReplaceUsers(access::UsersPtr next, Insta
     }
   }
   // Tokens are dated in seconds, and one that is issued after the response must be accepted.
-  if (done && ends_tokens && world_.Now() + 1s < deadline)
+  if (done && !marks.empty() && world_.Now() + 1s < deadline)
     co_await runtime::Sleep(world_.executor(), 1s);
-  co_return Only(std::move(done));
-}
-
-runtime::Task<Status> ControlKeyspace::ProposePolicy(std::string command, Instant deadline) {
-  COT_CO_TRY(co_await AwaitVersion(MinVersionOf(Feature::kPolicies), kNoPoliciesYet, deadline));
-  auto done = co_await Propose(std::move(command), deadline);
   co_return Only(std::move(done));
 }
 
 runtime::Task<Status> ControlKeyspace::Set(SettingName setting, std::string value,
                                            Instant deadline) {
-  if (setting == SettingName{"", kLargeClusterSetting}) {
-    COT_CO_TRY(
-        co_await AwaitVersion(MinVersionOf(Feature::kLargeClusters), kNoPoliciesYet, deadline));
-  }
   control::Command command;
   command.mutable_change_setting()->set_keyspace(std::move(setting.keyspace));
   command.mutable_change_setting()->set_name(std::move(setting.name));
   command.mutable_change_setting()->set_value(std::move(value));
-  co_return co_await ProposePolicy(command.SerializeAsString(), deadline);
+  co_return co_await ProposeCommand(command.SerializeAsString(), deadline);
 }
 
 runtime::Task<Status> ControlKeyspace::UndrainNode(NodeId node, Instant deadline) {
   control::Command command;
   command.set_undrain_node(node.value);
-  return ProposePolicy(command.SerializeAsString(), deadline);
+  return ProposeCommand(command.SerializeAsString(), deadline);
 }
 
 runtime::Task<Status> ControlKeyspace::AddJoinToken(std::string digest, std::uint64_t until_s,
@@ -357,7 +270,7 @@ runtime::Task<Status> ControlKeyspace::AddJoinToken(std::string digest, std::uin
   command.mutable_add_join_token()->set_digest(std::move(digest));
   command.mutable_add_join_token()->set_until_s(until_s);
   command.mutable_add_join_token()->set_now_s(DateSeconds());
-  return ProposePolicy(command.SerializeAsString(), deadline);
+  return ProposeCommand(command.SerializeAsString(), deadline);
 }
 
 runtime::Task<Status> ControlKeyspace::Revoke(std::string name, std::uint64_t before_s,
@@ -365,7 +278,7 @@ runtime::Task<Status> ControlKeyspace::Revoke(std::string name, std::uint64_t be
   control::Command command;
   command.mutable_revoke()->set_name(std::move(name));
   command.mutable_revoke()->set_before_s(before_s);
-  return ProposePolicy(command.SerializeAsString(), deadline);
+  return ProposeCommand(command.SerializeAsString(), deadline);
 }
 
 std::uint64_t ControlKeyspace::DateSeconds() { return clock::MiddleMs(world_.DateNow()) / 1000; }
@@ -400,7 +313,9 @@ runtime::Task<Result<std::string>> ControlKeyspace::OnJoin(std::string body, Ins
   const bool readable = asked.ParseFromString(body);
   auto admitted = co_await Admit(std::move(body), deadline);
   const Status taken = admitted ? Ok() : Status(std::unexpected(admitted.error()));
-  if (readable && asked_) asked_(asked.node().name(), asked.node().peer(), taken);
+  // A request without a name only tests the cluster's version (host/join.cc).
+  if (readable && asked.has_node() && asked_)
+    asked_(asked.node().name(), asked.node().peer(), taken);
   co_return admitted;
 }
 
@@ -408,8 +323,8 @@ runtime::Task<Result<std::string>> ControlKeyspace::Admit(std::string body, Inst
   control::Command command;
   if (!command.mutable_add_node()->ParseFromString(body)) co_return Fail(ErrorCode::kMalformed);
   if (command.add_node().token() == 0) co_return Fail(ErrorCode::kInvalidArgument, "no token");
-  const std::uint32_t version = std::max(1U, command.add_node().version());
-  if (version < state_.map()->active_version) co_return Fail(ErrorCode::kNewerCommand);
+  if (command.add_node().version() < std::max(state_.map()->active_version, kPreviousVersion))
+    co_return Fail(ErrorCode::kNewerCommand);
   command.mutable_add_node()->clear_version();
   command.DiscardUnknownFields();
   COT_CO_TRY(co_await Newest(deadline));  // this node may not know yet that a token is needed
@@ -419,10 +334,7 @@ runtime::Task<Result<std::string>> ControlKeyspace::Admit(std::string body, Inst
   // refuses any other that has an unknown token.
   if (lacks_token) command.mutable_add_node()->set_join_token("none");
   command.mutable_add_node()->mutable_node()->clear_id();
-  if (!HasFeature(state_.map()->active_version, Feature::kPolicies)) {
-    command.mutable_add_node()->clear_join_token();
-    command.mutable_add_node()->clear_now_s();
-  } else if (!command.add_node().join_token().empty()) {
+  if (!command.add_node().join_token().empty()) {
     command.mutable_add_node()->set_join_token(DigestOf(command.add_node().join_token()));
     command.mutable_add_node()->set_now_s(DateSeconds());
   }
@@ -430,10 +342,8 @@ runtime::Task<Result<std::string>> ControlKeyspace::Admit(std::string body, Inst
   placement::NodeInfo info = FromProto(command.add_node().node());
   info.dead = false;
   const auto label = info.addresses.extract(kJoinDataCenterEntry);
-  info.data_center =
-      label && HasFeature(state_.map()->active_version, Feature::kTables) ? label.mapped() : "";
-  info.encrypts = info.addresses.erase(kJoinEncryptsEntry) > 0 &&
-                  HasFeature(state_.map()->active_version, Feature::kEncryptionAtRest);
+  info.data_center = label ? label.mapped() : "";
+  info.encrypts = info.addresses.erase(kJoinEncryptsEntry) > 0;
   if (!info.encrypts && placement::AllNodesEncrypt(*state_.map())) {
     co_return Fail(ErrorCode::kInvalidArgument,
                    "Every node of this cluster encrypts its files, so a new node needs "
@@ -445,7 +355,6 @@ runtime::Task<Result<std::string>> ControlKeyspace::Admit(std::string body, Inst
   } else if (public_key.size() != security::kPublicKeyBytes) {
     co_return Fail(ErrorCode::kInvalidArgument, "A new node must send its public key.");
   }
-  info.addresses = KnownAt(state_.map()->active_version, std::move(info.addresses));
   command.mutable_add_node()->clear_node();
   ToProto(info, command.mutable_add_node()->mutable_node());
   auto id = co_await Propose(command.SerializeAsString(), deadline);
@@ -465,6 +374,22 @@ runtime::Task<Result<std::string>> ControlKeyspace::Admit(std::string body, Inst
   co_return reply.SerializeAsString();
 }
 
+std::string ControlKeyspace::BootstrapCommand() const {
+  control::Command command;
+  control::Bootstrap* const bootstrap = command.mutable_bootstrap();
+  for (const placement::NodeInfo& info : founders_) ToProto(info, bootstrap->add_nodes());
+  const std::vector<keyspace::Promise>& keyspaces = config_.default_keyspaces;
+  const auto main = std::ranges::find(keyspaces, kMainKeyspace, &keyspace::Promise::name);
+  AddMainEntry(main == keyspaces.end() ? kLegacyMainDatabase : main->redis_database, bootstrap);
+  for (const keyspace::Promise& promise : keyspaces) {
+    if (promise.name != kMainKeyspace) ToProto(promise, bootstrap->add_keyspaces());
+  }
+  const bool held = held_version() != 0 && held_version() < config_.version;
+  const bool older = held || HasOlderFounder(founders_, known_by_all_, config_.version);
+  bootstrap->set_version(older ? kPreviousVersion : config_.version);
+  return command.SerializeAsString();
+}
+
 // Whatever this node leads for was decided from its own applied map, which may be behind: every
 // command names what it rests on, and is refused by the state machine if that has changed.
 runtime::Task<Status> ControlKeyspace::Advance() {
@@ -472,45 +397,7 @@ runtime::Task<Status> ControlKeyspace::Advance() {
   const Instant deadline = world_.Now() + kPatience;
   if (map->version == 0) {
     if (founders_.empty()) co_return Ok();
-    control::Command command;
-    for (placement::NodeInfo info : founders_) {
-      info.addresses = KnownAt(map->active_version, std::move(info.addresses));
-      ToProto(info, command.mutable_bootstrap()->add_nodes());
-    }
-    const std::optional<std::uint32_t> main_database = MainEntryOf(config_.default_keyspaces);
-    const bool has_entry =
-        main_database &&
-        !HasOlderFounder(founders_, known_by_all_, MinVersionOf(Feature::kOptionalRedisDatabase));
-    const auto may_start_at = [this](std::uint32_t version) {
-      return (held_version() == 0 || held_version() >= version) &&
-             !HasOlderFounder(founders_, known_by_all_, version);
-    };
-    const bool has_redis_model = may_start_at(MinVersionOf(Feature::kRedisModel));
-    if (has_entry) AddMainEntry(*main_database, command.mutable_bootstrap());
-    for (keyspace::Promise promise : config_.default_keyspaces) {
-      if (promise.name == kMainKeyspace) continue;
-      if (!has_redis_model && keyspace::HoldsRedis(promise) && promise.shards <= 1) {
-        world_.log().Warn("control", "{} gets the etcd model: {}", promise.name, kOlderNodes);
-        promise.partition = keyspace::Partition::kUsual;
-      }
-      const bool activates = has_redis_model && keyspace::HoldsRedis(promise);
-      if (!activates) promise.default_replicas = false;  // ActivateVersion marks it
-      if (!has_entry && promise.redis_database == keyspace::kNoRedisDatabase) {
-        promise.redis_database = 0;
-      }
-      if (activates || map->active_version >= SinceOf(promise)) {
-        ToProto(promise, command.mutable_bootstrap()->add_keyspaces());
-      } else {
-        world_.log().Warn("control", "{} is not made: {}", promise.name, kOlderNodes);
-      }
-    }
-    // These activate a version that has SQL, whose objects keep the rules of their time for good.
-    if ((has_entry || std::ranges::any_of(command.bootstrap().keyspaces(), DeclaresRedisModel)) &&
-        HasFeature(config_.version, Feature::kFoundingVersion) && may_start_at(config_.version)) {
-      command.mutable_bootstrap()->set_version(config_.version);
-    }
-    auto done = co_await Propose(command.SerializeAsString(), deadline);
-    co_return Only(std::move(done));
+    co_return co_await ProposeCommand(BootstrapCommand(), deadline);
   }
   COT_CO_TRY(co_await AdvanceVersion(deadline));
   for (const NodeId id : placement::Drained(*map)) {
@@ -530,7 +417,6 @@ runtime::Task<void> ControlKeyspace::LeadLoop() {
       co_await group_.replica().leadership_changed().Wait();
       continue;
     }
-    const bool founding = state_.map()->version == 0;
     auto advanced = co_await Advance();
     if (!advanced) {
       world_.log().Warn("control", "{}", Describe(advanced.error()));
@@ -538,8 +424,6 @@ runtime::Task<void> ControlKeyspace::LeadLoop() {
       continue;
     }
     backoff.Reset();
-    // Clients are served from the first map on, with old limits until the version is raised.
-    if (founding && state_.map()->version != 0) continue;
     const Instant next = world_.Now() + kLook;
     co_await state_.changed().WaitUntil(next);
   }
@@ -552,21 +436,18 @@ runtime::Task<void> ControlKeyspace::AnnounceLoop() {
   for (;;) {
     const placement::ClusterMapPtr map = state_.map();
     const auto self = map->nodes.find(self_);
-    if (self != map->nodes.end()) {
+    // A node that replays the log passes through old maps, which lack most of these fields.
+    if (self != map->nodes.end() && map->active_version >= kPreviousVersion) {
       placement::NodeInfo wanted = self->second;
       wanted.dead = false;
-      if (map->active_version >= 2 && !IsWildcard(AdvertisedPeer(config_).host)) {
-        wanted.peer = own.peer;
-      }
-      wanted.addresses = KnownAt(map->active_version, own.addresses);
+      if (!IsWildcard(AdvertisedPeer(config_).host)) wanted.peer = own.peer;
+      wanted.addresses = own.addresses;
       if (!own.failure_domain.empty()) wanted.failure_domain = own.failure_domain;
-      wanted.encrypts =
-          HasEncryptionKey(config_) && HasFeature(map->active_version, Feature::kEncryptionAtRest);
+      wanted.encrypts = HasEncryptionKey(config_);
       if (keys_ != nullptr && HasFeature(map->active_version, Feature::kNodeKeys)) {
         wanted.public_key = keys_->public_key();
       }
       const bool relabeled = !config_.data_center.empty() &&
-                             HasFeature(map->active_version, Feature::kTables) &&
                              config_.data_center != placement::DataCenterOf(wanted);
       if (relabeled && placement::IsBoundToDataCenter(*map, self_)) {
         world_.log().Warn("control",

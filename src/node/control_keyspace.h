@@ -35,6 +35,9 @@ class ControlKeyspace final : public Control, public UserStore, public OperatorC
                   HasVote has_vote, KnownByAll known_by_all);
   /// `keys` outlives this; nullptr: the node has none, as before version 13.
   void Start(PeerKeys* keys);
+  /// In place of Start, while the map's version is below kPreviousVersion: one attempt to raise it,
+  /// or to learn that it was raised. Error kOldFormat, whose message tells the operator what to do.
+  runtime::Task<Status> RaiseOldVersion(Instant deadline);
 
   // Control
   placement::ClusterMapPtr map() const override { return state_.map(); }
@@ -63,14 +66,8 @@ class ControlKeyspace final : public Control, public UserStore, public OperatorC
 
   // UserStore
   access::UsersPtr users() const override { return state_.users(); }
-  bool stores_sql_roles() const override {
-    return HasFeature(state_.map()->active_version, Feature::kSqlOwnership);
-  }
   bool stores_widened_rights() const override {
     return HasFeature(state_.map()->active_version, Feature::kWidenedRights);
-  }
-  bool stores_logins() const override {
-    return HasFeature(state_.map()->active_version, Feature::kLogins);
   }
   runtime::Task<Result<Duration>> Recent(Duration age_max, Instant deadline) override;
   runtime::Task<Status> ReplaceUsers(access::UsersPtr next, Instant deadline) override;
@@ -92,17 +89,14 @@ class ControlKeyspace final : public Control, public UserStore, public OperatorC
 
  private:
   runtime::Task<Result<NodeId>> Propose(std::string command, Instant deadline);
-  /// After a start nodes have yet to say which version they are. Error kUnimplemented, with the
-  /// text `otherwise`: some are older.
-  runtime::Task<Status> AwaitVersion(std::uint32_t since, const char* otherwise, Instant deadline);
   runtime::Task<Result<std::string>> Admit(std::string body, Instant deadline);
-  runtime::Task<Status> ProposePolicy(std::string command, Instant deadline);
   /// Lists the nodes that have not confirmed that they have all changes so far; "": none.
   runtime::Task<std::string> CatchUpOthers(Instant deadline);
   /// As CatchUpOthers, but first waits until the map has every node's key.
   runtime::Task<std::string> CatchUpWithKeys(Instant deadline);
   std::uint64_t DateSeconds();
   runtime::Task<void> LeadLoop();
+  std::string BootstrapCommand() const;
   runtime::Task<Status> Advance();
   runtime::Task<void> AnnounceLoop();
   runtime::Task<Status> ActivateVersion(std::uint32_t version, Instant deadline);

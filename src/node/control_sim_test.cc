@@ -156,19 +156,22 @@ TEST_P(ControlSim, KeyspacesComeAndGoWhileMachinesDie) {
 
 // A leader that knows the newest version does not activate it while an older member is down.
 TEST_P(ControlSim, VersionWaitsForAnAbsentMember) {
-  NodeCluster cluster(GetParam(), 3);
-  cluster.config(NodeId(3)).version = 1;
+  NodeCluster cluster(GetParam(), 3, [](NodeConfig& config) { config.version = kPreviousVersion; });
   cluster.StartAll();
   ASSERT_TRUE(AwaitMap(cluster, Ids({1, 2, 3}), [](const auto&) { return true; }));
-  cluster.Kill(NodeId(3));
+  for (const NodeId id : Ids({1, 2, 3})) cluster.Kill(id);
+  for (const NodeId id : Ids({1, 2})) {
+    cluster.config(id).version = kNewestVersion;
+    cluster.Start(id);
+  }
   cluster.sim().RunFor(10s);
-  EXPECT_EQ(MapOf(cluster, NodeId(1))->active_version, 1U);
+  EXPECT_EQ(MapOf(cluster, NodeId(1))->active_version, kPreviousVersion);
 }
 
 // Programs of two versions in one cluster: what the newer one may say waits until all know it; a
 // machine that stays behind, or goes back, is refused, and changes nothing.
 TEST_P(ControlSim, UpgradesNodeByNodeUnderLoad) {
-  NodeCluster cluster(GetParam(), 3, [](NodeConfig& config) { config.version = 1; });
+  NodeCluster cluster(GetParam(), 3, [](NodeConfig& config) { config.version = kPreviousVersion; });
   cluster.StartAll();
   const auto nodes = Ids({1, 2, 3});
   ASSERT_TRUE(AwaitMap(cluster, nodes, [](const auto&) { return true; }));
@@ -196,7 +199,7 @@ TEST_P(ControlSim, UpgradesNodeByNodeUnderLoad) {
   }
   ASSERT_TRUE(Create(cluster, NodeId(1), Raft("ledger")).has_value());
   cluster.sim().RunFor(20s);
-  for (const NodeId id : nodes) EXPECT_EQ(active(id), 1U);
+  for (const NodeId id : nodes) EXPECT_EQ(active(id), kPreviousVersion);
   EXPECT_EQ(*MapOf(cluster, NodeId(1)), *MapOf(cluster, NodeId(3)));
   upgrade(NodeId(3), kNewestVersion);
   ASSERT_TRUE(AwaitMap(cluster, nodes,
@@ -209,54 +212,16 @@ TEST_P(ControlSim, UpgradesNodeByNodeUnderLoad) {
       EXPECT_EQ(cluster.Value(id, key), key);
     }
   }
-  upgrade(NodeId(3), 1);  // back: it cannot read the map any more
+  upgrade(NodeId(3), kPreviousVersion);  // back: it cannot read the map any more
   ASSERT_TRUE(cluster.RunUntil([&] { return cluster.failure(NodeId(3)).has_value(); }));
   EXPECT_EQ(cluster.failure(NodeId(3))->code, ErrorCode::kNewerCommand);
   cluster.AddJoiner(NodeId(4));
-  cluster.config(NodeId(4)).version = 1;
+  cluster.config(NodeId(4)).version = kPreviousVersion;
   cluster.Start(NodeId(4));
   ASSERT_TRUE(cluster.RunUntil([&] { return cluster.failure(NodeId(4)).has_value(); }));
   EXPECT_EQ(cluster.failure(NodeId(4))->code, ErrorCode::kNewerCommand);
   put(NodeId(1));
   EXPECT_EQ(MapOf(cluster, NodeId(1))->nodes.size(), 3U);
-}
-
-// A node with a door that older programs have no field for, be it a founder or a joiner: the map
-// has it once all nodes can read of it, and not before, whoever leads.
-TEST_P(ControlSim, OtherDoorsWaitForOlderNodes) {
-  const auto open = [](NodeConfig& config) {  // it runs a program that has such a door
-    config.version = kNewestVersion;
-    config.listen["kafka"] = {config.peer_listen.host, 9092};
-  };
-  NodeCluster cluster(GetParam(), 3, [&](NodeConfig& config) {
-    config.members[2].addresses["kafka"] = {"10.0.0.3", 9092};
-    config.version = MinVersionOf(Feature::kAnyDoor) - 1;
-    if (config.name == "n3") open(config);
-  });
-  cluster.StartAll();
-  const auto nodes = Ids({1, 2, 3, 4});
-  ASSERT_TRUE(AwaitMap(cluster, Ids({1, 2, 3}), [](const auto&) { return true; }));
-  cluster.AddJoiner(NodeId(4));
-  open(cluster.config(NodeId(4)));
-  cluster.Start(NodeId(4));
-  ASSERT_TRUE(AwaitMap(cluster, nodes, [](const auto& map) { return map.nodes.size() == 4; }));
-  cluster.sim().RunFor(5s);
-  for (const NodeId id : nodes) {
-    EXPECT_EQ(cluster.crash(id), "");
-    EXPECT_EQ(MapOf(cluster, NodeId(1))->nodes.at(id).addresses.size(), 2U) << "etcd and admin";
-  }
-  for (const NodeId id : Ids({1, 2})) {
-    cluster.Kill(id, runtime::Death::kProcess);
-    cluster.config(id).version = kNewestVersion;
-    cluster.Start(id);
-  }
-  ASSERT_TRUE(AwaitMap(cluster, nodes, [](const auto& map) {
-    return map.nodes.at(NodeId(3)).addresses.contains("kafka") &&
-           map.nodes.at(NodeId(4)).addresses.contains("kafka");
-  }));
-  const ClusterMapPtr map = MapOf(cluster, NodeId(1));
-  EXPECT_EQ(map->nodes.at(NodeId(4)).addresses.at("kafka"), "10.0.0.4:9092");
-  EXPECT_FALSE(map->nodes.at(NodeId(2)).addresses.contains("kafka"));
 }
 
 // A command that a node does not know stops it, before it could differ from the others.
@@ -266,7 +231,7 @@ TEST_P(ControlSim, UnknownCommandStopsTheNode) {
   const auto nodes = Ids({1, 2, 3});
   ASSERT_TRUE(AwaitMap(cluster, nodes,
                        [](const auto& map) { return map.active_version == kNewestVersion; }));
-  cluster.sim().RunFor(3s);  // what nodes announce of themselves from version 2 on is in the map
+  cluster.sim().RunFor(3s);  // what nodes announce of themselves is in the map
   const std::uint64_t version = MapOf(cluster, NodeId(1))->version;
   const std::string newer = "\xfa\x3e\x01x";  // field 1007, bytes
   cluster.On(NodeId(1),

@@ -6,6 +6,7 @@
 #include <map>
 #include <utility>
 
+#include "base/assert.h"
 #include "base/contains.h"
 #include "coterie/peer.pb.h"
 #include "model/kv/key_cache.h"
@@ -28,6 +29,7 @@
 #include "node/host/scrub_options.h"
 #include "node/host/transport.h"
 #include "node/repair/rebuilder.h"
+#include "node/repair/rebuilt_control.h"
 #include "node/route/kv_client.h"
 #include "node/settings/live_settings.h"
 #include "node/shards/balancer.h"
@@ -70,6 +72,7 @@ struct Node::Parts {
   std::unique_ptr<PeerKeys> keys;  // null if `config.version` has none
   std::vector<std::string> damaged_control;  // not empty until a new control store has caught up
   placement::ClusterMapPtr book;  // what was told when it joined
+  bool old_format = false;        // at the start; no group but the control group is open
   std::unique_ptr<storage::Wal> wal;
   std::unique_ptr<LostMemory> lost;
   std::unique_ptr<DiskWatch> disk_watch;
@@ -95,8 +98,11 @@ struct Node::Parts {
   runtime::Task<Status> TakeIdentity();
   runtime::Task<Result<NodeIdentity>> Join();
   runtime::Task<Result<NodeIdentity>> Found();
+  runtime::Task<Result<std::string>> OnJoin(std::string body, Instant deadline);
   runtime::Task<Result<std::string>> OnFounding(std::string body);
   runtime::Task<Status> OnIntroduced(NodeId from, Transport::Manifest manifest);
+  std::uint32_t ActiveVersion() const;
+  bool IsFormatOld() const;
   std::uint32_t KnownByAll(const placement::ClusterMap& map) const;
   void End(Error why);
   runtime::Task<void> EndForGood(Error why);
@@ -118,6 +124,8 @@ struct Node::Parts {
 
 runtime::Task<Result<std::unique_ptr<Node>>> Node::Open(runtime::World& world, NodeConfig config,
                                                         storage::EngineFactory engines) {
+  COT_ASSERT(config.version >= kPreviousVersion);
+  COT_ASSERT(config.hold_version == 0 || config.hold_version >= kPreviousVersion);
   auto parts = std::make_unique<Parts>(world, std::move(config), std::move(engines));
   COT_CO_ASSIGN(parts->listener, world.network().Listen(parts->config.peer_listen));
   COT_CO_TRY(co_await parts->TakeIdentity());
@@ -127,6 +135,7 @@ runtime::Task<Result<std::unique_ptr<Node>>> Node::Open(runtime::World& world, N
 }
 
 void Node::Serve() {
+  COT_ASSERT(!parts_->old_format);
   if (parts_->keys) parts_->scope.Spawn(parts_->FollowKeys());
   parts_->transport->Start(parts_->listener);
   parts_->groups->Start();
@@ -143,20 +152,38 @@ runtime::Task<void> Node::AwaitStateOfJoin() {
     const Instant next = world().Now() + kLook;
     co_await state.changed().WaitUntil(next);
   }
-  while (!parts_->damaged_control.empty()) {
-    const Status newest = co_await parts_->control->Newest(world().Now() + kReportPatience);
-    if (newest) break;
-    if (parts_->end) co_return;
-    world().log().Warn("node", "serving no clients until the control keyspace is rebuilt: {}",
-                       Describe(newest.error()));
-    co_await runtime::Sleep(world().executor(), kLook);
+  if (parts_->damaged_control.empty()) co_return;
+  co_await AwaitRebuiltControl(&world(), parts_->control.get(), &parts_->end,
+                               &parts_->damaged_control);
+}
+
+bool Node::has_old_format() const { return parts_->old_format; }
+
+runtime::Task<Error> Node::RaiseOldFormat() {
+  Parts* const parts = parts_.get();
+  COT_ASSERT(parts->old_format);
+  world().Raise(ConditionKind::kOldFormat, {},
+                fmt::format("This node's data has format version {}.", parts->ActiveVersion()));
+  // The other groups have yet to recover what the log has lost, so it must remember the loss.
+  if (parts->lost->lost()) parts->lost->Begin(kGroupsOfNewestMap);
+  if (parts->keys) parts->scope.Spawn(parts->FollowKeys());
+  parts->transport->Start(parts->listener);
+  parts->groups->StartControl();
+  parts->feed->follower().Start();
+  std::string logged;
+  while (!parts->end && parts->IsFormatOld()) {
+    parts->SyncPeers();
+    const Status raised = co_await parts->control->RaiseOldVersion(world().Now() + kReportPatience);
+    if (!raised && std::exchange(logged, raised.error().message) != raised.error().message) {
+      world().Raise(ConditionKind::kOldFormat, {}, logged);
+      world().log().Warn("node", "serving no clients: {}", Describe(raised.error()));
+    }
+    if (parts->IsFormatOld())
+      co_await parts->control_state.changed().WaitUntil(world().Now() + kLook);
   }
-  // The next start need not wait: it may be that of the last node. If this fails, it waits again.
-  const std::vector<std::string> copies = std::exchange(parts_->damaged_control, {});
-  for (const std::string& copy : copies) {
-    const Status removed = co_await world().disk().Remove(copy);
-    if (removed) (void)co_await world().disk().SyncDir(copy.substr(0, copy.rfind('/')));
-  }
+  if (parts->end) co_return *parts->end;
+  co_await parts->wal->Flush();
+  co_return Error{ErrorCode::kStopped, Outcome::kNotApplied, "the format version was raised"};
 }
 
 void Node::StartRepair(const storage::ScrubOptions& files, std::function<void()> restart) {
@@ -240,6 +267,11 @@ runtime::Task<Result<NodeIdentity>> Node::Parts::Found() {
   co_return made;
 }
 
+runtime::Task<Result<std::string>> Node::Parts::OnJoin(std::string body, Instant deadline) {
+  if (old_format) co_return Fail(ErrorCode::kNoLeader, "the format version is being raised");
+  co_return co_await control->OnJoin(std::move(body), deadline);
+}
+
 /// Another founder, with a new data directory, asks whether it may begin.
 runtime::Task<Result<std::string>> Node::Parts::OnFounding(std::string body) {
   peer::Founding asked;
@@ -266,13 +298,29 @@ runtime::Task<Result<std::string>> Node::Parts::OnFounding(std::string body) {
 }
 
 runtime::Task<Status> Node::Parts::OnIntroduced(NodeId from, Transport::Manifest manifest) {
-  const std::uint32_t active = KnownMap()->active_version;
+  // Not kNewerCommand: the nodes that still serve would then report that they are not ready.
+  if (old_format && manifest.version < config.version) {
+    co_return Fail(ErrorCode::kOldFormat,
+                   fmt::format("Node '{}' runs a release that is too new for a rolling upgrade.",
+                               config.name));
+  }
+  const std::uint32_t active = std::max(ActiveVersion(), kPreviousVersion);
   if (manifest.version < active) {
     co_return Fail(ErrorCode::kNewerCommand, fmt::format("version {} is active, node {} knows {}",
                                                          active, from.value, manifest.version));
   }
   auto learned = co_await births->Learn(from, manifest.birth);
   co_return learned;
+}
+
+// A node that has joined replays the log from its beginning, so its book may know better.
+std::uint32_t Node::Parts::ActiveVersion() const {
+  return std::max(control_state.map()->active_version, book->active_version);
+}
+
+// Only a cluster with a current version approves the rebuild of a control store.
+bool Node::Parts::IsFormatOld() const {
+  return KnownMap()->version != 0 && ActiveVersion() < kPreviousVersion && damaged_control.empty();
 }
 
 std::uint32_t Node::Parts::KnownByAll(const placement::ClusterMap& map) const {
@@ -328,6 +376,8 @@ runtime::Task<Status> Node::Parts::OpenGroups() {
   COT_CO_TRY(co_await groups->OpenControl());
   COT_CO_ASSIGN(auto follower, co_await MapFollower::Open(groups.get(), book));
   feed = std::make_unique<MapFeed>(*groups, std::move(follower));
+  old_format = IsFormatOld();
+  if (old_format) co_return Ok();
   COT_CO_ASSIGN(const auto stored, co_await ReadShardTable(&world.disk(), config.data_dir));
   // A shard that the stored table lacks has its data, if it has any, on the first reactor.
   auto table = std::make_shared<ShardTable>(stored.value_or(ShardTable()));
@@ -387,6 +437,7 @@ runtime::Task<Status> Node::Parts::OpenStorage() {
       world, config, config.id, identity.cluster_id, std::move(first), groups->control_state(),
       groups->control(), *feed, *transport, [this](NodeId node) { return groups->HasVote(node); },
       [this](const placement::ClusterMap& map) { return KnownByAll(map); });
+  if (old_format) co_return Ok();
   groups->borders().SetControl(*control);
   balancer =
       std::make_unique<Balancer>(*groups, locator, *control, *settings, identity.incarnation);
@@ -411,7 +462,7 @@ void Node::Parts::SetHandlers() {
     return ServeCatchUp(control.get(), deadline);
   });
   transport->OnGuest(Method::kControl, [this](NodeId, std::string body, Instant deadline) {
-    return control->OnJoin(std::move(body), deadline);
+    return OnJoin(std::move(body), deadline);
   });
   transport->OnGuest(Method::kFounding, [this](NodeId, std::string body, Instant) {
     return OnFounding(std::move(body));
@@ -514,6 +565,11 @@ runtime::Task<void> Node::Parts::FollowKeys() {
 
 runtime::Task<void> Node::Parts::FollowLoop() {
   for (;;) {
+    // It has started without a map, and so could not know. The next start does.
+    if (IsFormatOld()) {
+      End({ErrorCode::kStopped, Outcome::kNotApplied, "the cluster's format version is old"});
+      co_return;
+    }
     SyncPeers();
     ForgetRemovedPeers();
     ApplyDemoDelays(config, *KnownMap(), *transport);

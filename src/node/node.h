@@ -43,10 +43,17 @@ class Node final {
   /// Serve: what stands on its transport sets its handlers in between. Errors, all before
   /// anything is promised to anybody: kAddressInUse, kDataDirInUse, kForeignData, kNewerData,
   /// kCorruptLog, kCorruptState, kDiskFull, kIo, kInvalidConfig; joining: kWrongCluster,
-  /// kInvalidArgument; founding: those of FoundCluster.
+  /// kInvalidArgument, kOldFormat; founding: those of FoundCluster.
   static runtime::Task<Result<std::unique_ptr<Node>>> Open(runtime::World& world, NodeConfig config,
                                                            storage::EngineFactory engines);
   ~Node();
+
+  /// Whether the stored map's version is below kPreviousVersion. No shard is open then, and the
+  /// only use of the node is RaiseOldFormat.
+  bool has_old_format() const;
+  /// Runs the control group and the map feed, with nodes of this release only, until the version is
+  /// raised. The condition kOldFormat says what it waits for. Returns why the node ends, as end().
+  runtime::Task<Error> RaiseOldFormat();
 
   /// Connects to the others and takes part in its groups from now on. Once.
   void Serve();
@@ -120,8 +127,8 @@ class Node final {
   /// The leader of `main` is known, and this replica has caught up with what was committed when it
   /// started. On a map follower: it has the map, and knows the control group's leader.
   bool ready() const;
-  /// Why this node must stop, for good: kRemovedNode, kForgottenNode. Whoever runs it destroys it
-  /// as soon as it knows, without handing anything over: what it still holds counts nowhere.
+  /// Why this node must stop, for good: kRemovedNode, kForgottenNode; kStopped: its process must
+  /// be restarted. Whoever runs it destroys it as soon as it knows, without handing anything over.
   const std::optional<Error>& end() const;
   runtime::Notification& ended();  ///< notified when end() is set
 

@@ -5,7 +5,6 @@
 #include <algorithm>
 #include <set>
 
-#include "base/feature.h"
 #include "node/control/apply.h"
 #include "node/control/operator_control.h"
 #include "node/testing/node_cluster.h"
@@ -42,8 +41,7 @@ TEST_P(UndrainSim, VotesAndServesAgain) {
   const NodeId leader = cluster.AwaitLeader();
   const NodeId asked = cluster.Other(leader);
   const auto map = [&] { return cluster.node(asked)->control().map(); };
-  ASSERT_TRUE(
-      cluster.RunUntil([&] { return HasFeature(map()->active_version, Feature::kPolicies); }));
+  ASSERT_TRUE(cluster.RunUntil([&] { return map()->version != 0; }));
   const auto stays =
       cluster.Run<bool>(asked, [leader](Node& node) { return DrainAndStay(&node, leader); });
   ASSERT_TRUE(stays.has_value()) << Describe(stays.error());

@@ -42,23 +42,50 @@ runtime::Task<Status> ControlKeyspace::ActivateVersion(std::uint32_t version, In
   const placement::ClusterMapPtr map = state_.map();
   control::Command command;
   command.set_raise_version(version);
-  if (HasFeature(version, Feature::kDefaultReplicas) &&
-      !HasFeature(map->active_version, Feature::kDefaultReplicas)) {
-    for (const std::string& name : FindUnmarkedDefaults(*map, config_.default_keyspaces))
-      command.add_default_replicas(name);
-  }
+  for (const std::string& name : FindUnmarkedDefaults(*map, config_.default_keyspaces))
+    command.add_default_replicas(name);
   COT_CO_TRY(co_await ProposeCommand(command.SerializeAsString(), deadline));
   world_.log().Info("control", "version {} is active", version);
   co_return Ok();
 }
 
+// This node hears only its own release, so a barrier shows that a majority of the voters runs it.
+// The version rises no further than kPreviousVersion: the next step needs every node, as always.
+runtime::Task<Status> ControlKeyspace::RaiseOldVersion(Instant deadline) {
+  const Status newest = co_await Newest(deadline);
+  const std::uint32_t active = state_.map()->active_version;
+  if (active >= kPreviousVersion) co_return Ok();
+  if (!newest) {
+    co_return Fail(ErrorCode::kOldFormat,
+                   fmt::format("This node's data has format version {}. It waits until a majority "
+                               "of the voters runs this release. Until then, you can put its "
+                               "earlier release back.",
+                               active));
+  }
+  // The admin API has no users yet, so the operator's consent comes from the configuration.
+  if (config_.hold_version != 0 && StoredHold(*state_.policy()) < kPreviousVersion) {
+    COT_CO_TRY(co_await Set(HoldSetting(), std::to_string(config_.hold_version), deadline));
+  }
+  if (const std::uint32_t held = held_version(); held != 0 && held < kPreviousVersion) {
+    co_return Fail(
+        ErrorCode::kOldFormat,
+        fmt::format("The cluster is held at format version {}, which this release cannot serve. To "
+                    "finalize, restart one node with hold_version = {}, and then run `coterie "
+                    "upgrade finalize`. To go back, put the earlier release back.",
+                    held, kPreviousVersion));
+  }
+  if (group_.replica().status().leading)
+    co_return co_await ActivateVersion(kPreviousVersion, deadline);
+  co_return Ok();
+}
+
 runtime::Task<Status> ControlKeyspace::AdvanceVersion(Instant deadline) {
   const std::uint32_t active = state_.map()->active_version;
-  if (held_version() == active) co_return Ok();
+  if (active < kPreviousVersion || held_version() == active) co_return Ok();
   std::uint32_t wanted = known_by_all_(*state_.map());
   if (wanted <= active) co_return Ok();
   // A new leader may not have applied a hold yet.
-  if (active >= kOldestHeldVersion) COT_CO_TRY(co_await Newest(deadline));
+  COT_CO_TRY(co_await Newest(deadline));
   if (const std::uint32_t held = held_version(); held != 0) wanted = std::min(wanted, held);
   if (wanted > state_.map()->active_version) COT_CO_TRY(co_await ActivateVersion(wanted, deadline));
   co_return Ok();
@@ -66,11 +93,6 @@ runtime::Task<Status> ControlKeyspace::AdvanceVersion(Instant deadline) {
 
 runtime::Task<Status> ControlKeyspace::HoldVersion(Instant deadline) {
   const std::uint32_t active = state_.map()->active_version;
-  if (active < kOldestHeldVersion) {
-    co_return Fail(ErrorCode::kInvalidArgument,
-                   fmt::format("Format version {} cannot be held. The oldest that can is {}.",
-                               active, kOldestHeldVersion));
-  }
   // The state machine cannot refuse a raise, because the previous release stops at that entry
   // either way. A raise that the leader proposed before it applied the first of these two entries
   // precedes the second, so the check below sees it.
@@ -117,8 +139,9 @@ runtime::Task<void> ControlKeyspace::HoldLoop() {
     } else {
       world_.Clear(ConditionKind::kVersionHeld);
     }
-    const bool can_store = HasFeature(state_.map()->active_version, Feature::kPolicies);
-    if (held == 0 || held == StoredHold(*state_.policy()) || !can_store) {
+    // The next entries of a log that is being replayed may end the hold.
+    const bool replaying = state_.map()->active_version < kPreviousVersion;
+    if (held == 0 || held == StoredHold(*state_.policy()) || replaying) {
       co_await state_.changed().Wait();
       continue;
     }

@@ -29,8 +29,8 @@ struct NodeInfo {
   std::string failure_domain{};  ///< "": its own
   bool draining = false;
   std::string data_center{};  ///< "": the default one (data_centers.h)
-  bool encrypts = false;      ///< it encrypts its files; since version 11
-  bool dead = false;          ///< see dead_nodes.h; since version 12
+  bool encrypts = false;      ///< it encrypts its files
+  bool dead = false;          ///< see dead_nodes.h
   std::string public_key{};   ///< see node/host/peer_keys.h; since version 13
   friend bool operator==(const NodeInfo&, const NodeInfo&) = default;
 };

@@ -4,7 +4,6 @@
 
 #include <set>
 
-#include "base/feature.h"
 #include "base/random.h"
 #include "keyspace/tables.h"
 #include "placement/test_map.h"
@@ -67,7 +66,7 @@ TEST(DataCenters, PlansEndAsDeclared) {
   for (std::uint64_t seed = 1; seed <= 200 && !HasFailure(); ++seed) {
     SCOPED_TRACE(seed);
     Random random(seed);
-    ClusterMap map{.active_version = MinVersionOf(Feature::kTables)};
+    ClusterMap map{.active_version = 10};
     for (int i = 0; i < 12; ++i) AddToDataCenter(map, std::string(1, "abc"[i % 3]));
     keyspace::Promise promise = keyspace::TablesPromise("k", 0, {});
     promise.shards = 8;

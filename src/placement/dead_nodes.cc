@@ -7,7 +7,6 @@
 #include <utility>
 
 #include "base/contains.h"
-#include "base/feature.h"
 #include "keyspace/pbft.h"
 #include "keyspace/sites.h"
 #include "keyspace/traits.h"
@@ -66,7 +65,7 @@ bool CanReplaceDead(const ClusterMap& map, const keyspace::Promise& promise,
 void RecordReplaced(const ClusterMap& map, Shard& shard, std::span<const ShardReplica> next) {
   const auto stays = [next](NodeId node) { return RangeContains(next, node, &ShardReplica::node); };
   std::erase_if(shard.replaced, stays);
-  if (!HasFeature(map.active_version, Feature::kDeadNodes)) return;
+  if (map.active_version < 12) return;
   const keyspace::Promise& promise = map.KeyspaceOf(shard.id)->promise;
   for (const ShardReplica& replica : shard.replicas) {
     if (!stays(replica.node) && map.nodes.contains(replica.node) && IsStillNeeded(promise, replica))

@@ -3,7 +3,6 @@
 #include <algorithm>
 
 #include "base/contains.h"
-#include "keyspace/pbft.h"
 
 namespace coterie::placement {
 namespace {
@@ -11,10 +10,6 @@ namespace {
 /// Requires: `shard` has a replica on `node`, or lists it as replaced.
 DrainStep StepOf(const ClusterMap& map, const Keyspace& keyspace, const Shard& shard, NodeId node) {
   DrainStep step{.keyspace = keyspace.promise.name, .replicas = 1};
-  if (keyspace::StaysPut(keyspace.promise, map.active_version)) {
-    step.wait = DrainWait::kNothing;
-    return step;
-  }
   const auto own = std::ranges::find(shard.replicas, node, &ShardReplica::node);
   if (own == shard.replicas.end() || own->phase == Phase::kLeaving) {
     step.wait = DrainWait::kHandOver;
@@ -46,8 +41,6 @@ std::string_view ToText(DrainWait wait) {
       return "others move first";
     case DrainWait::kPlace:
       return "no other node has room: add one, or `coterie node undrain`";
-    case DrainWait::kNothing:
-      return "they stay where they are: drop the keyspace, or `coterie node undrain`";
   }
   return "?";
 }

@@ -16,7 +16,6 @@ enum class DrainWait : std::uint8_t {
   kHandOver,  ///< it has a successor, and has still to hand over what only it has
   kTurn,      ///< other moves come first
   kPlace,     ///< every machine that stays has a replica of the shard already
-  kNothing,   ///< its keyspace does not move replicas
 };
 /// "is copied by", "has still to hand over", ...: followed by the machine's name for kCopy.
 std::string_view ToText(DrainWait wait);

@@ -66,7 +66,6 @@ class Planner {
   std::vector<ShardChange> Plan() {
     DraftAll();
     for (const Section& section : sections_) {
-      if (keyspace::StaysPut(*section.promise, map_.active_version)) continue;
       for (ShardDraft& shard : DraftsOf(section)) CarryOn(shard, section.wanted);
     }
     for (const ShardDraft& shard : drafts_) Recount(shard);
@@ -357,7 +356,6 @@ class Planner {
   }
 
   void Repair(Section& section) {
-    if (keyspace::StaysPut(*section.promise, map_.active_version)) return;
     const std::span<ShardDraft> shards = DraftsOf(section);
     if (!section.weighed) {
       occupancy_.RankBy(Measure::kReplicas, shards);

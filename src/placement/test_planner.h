@@ -11,7 +11,6 @@
 #include <vector>
 
 #include "base/contains.h"
-#include "base/feature.h"
 #include "placement/cluster_load.h"
 #include "placement/test_map.h"
 
@@ -28,7 +27,7 @@ struct PlannedCluster {
     std::uint64_t bytes = 0;
   };
 
-  PlannedCluster() { map.active_version = MinVersionOf(Feature::kPlacement); }
+  PlannedCluster() { map.active_version = 11; }
 
   NodeId Add(std::string domain = "", std::string data_center = "") {
     const NodeId id(map.next_node++);

@@ -4,7 +4,6 @@
 #include <set>
 #include <utility>
 
-#include "base/feature.h"
 #include "keyspace/pbft.h"
 #include "keyspace/placement_rules.h"
 #include "keyspace/sites.h"
@@ -19,11 +18,9 @@ namespace {
 
 bool SpreadsOverDataCenters(const keyspace::Promise& promise, std::uint32_t version) {
   const keyspace::Traits& traits = keyspace::TraitsOf(promise);
-  if (traits.agreement == keyspace::Agreement::kLog && !traits.appointed)
-    return HasFeature(version, Feature::kPlacement);
+  if (traits.agreement == keyspace::Agreement::kLog && !traits.appointed) return version >= 11;
   // Sites and named data centers fix the number of replicas in each.
-  return HasFeature(version, Feature::kSpreadAllData) && !keyspace::HasSites(promise) &&
-         promise.data_centers.empty();
+  return version >= 12 && !keyspace::HasSites(promise) && promise.data_centers.empty();
 }
 
 }  // namespace

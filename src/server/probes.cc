@@ -46,6 +46,8 @@ runtime::Task<net::HttpResponse> Probes::Handle(net::HttpRequest request) {
     co_return net::HttpResponse{.status = 404, .body = "/livez /readyz\n"};
   }
   Server* const server = node_;
+  if (world_.conditions().Holds(ConditionKind::kOldFormat))
+    co_return NotReady(InfoOf(ConditionKind::kOldFormat).name);
   if (server == nullptr) co_return NotReady("starting or stopping");
   for (const auto& [key, condition] : world_.conditions().all()) {
     const ConditionInfo& info = InfoOf(key.first);

@@ -39,6 +39,7 @@ const Error* Distrust(const ClusterView& view) {
     const Error& why = node.report.error();
     const bool distrust = why.code == ErrorCode::kUntrusted || why.code == ErrorCode::kNeedsTls ||
                           why.code == ErrorCode::kInvalidConfig ||
+                          why.code == ErrorCode::kOldFormat ||
                           why.code == ErrorCode::kPermissionDenied;
     if (distrust) return &why;
   }

@@ -14,7 +14,6 @@
 #include "cli/common/operator_commands.h"
 #include "cli/common/output_format.h"
 #include "client/cluster_nodes.h"
-#include "node/control/version_hold.h"
 
 namespace coterie::cli {
 namespace {
@@ -27,7 +26,6 @@ struct UpgradeOptions {
 };
 
 /// Sends `action` to the node with the newest release, or only reads its state if that is empty.
-/// Nodes of format version 10 lack these routes.
 Result<Json> AskNewestNode(const ClusterChoice& cluster, const std::string& action) {
   COT_ASSIGN(std::vector<NodeView> nodes, FindNodesWithRetry(cluster, kUpgradeStatusTimeout));
   std::erase_if(nodes, [](const NodeView& node) { return node.standing == Standing::kOutside; });
@@ -43,14 +41,7 @@ Result<Json> AskNewestNode(const ClusterChoice& cluster, const std::string& acti
     if (version(i) > version(newest)) newest = i;
   }
   if (states.empty()) return Fail(ErrorCode::kConnectFailed, "No node responds.");
-  if (!states[newest]) {
-    Error error = states[newest].error();
-    error.message += fmt::format(
-        " (Nodes of format version {} lack this command: upgrade one "
-        "node first, or start it with the setting hold_version.)",
-        node::kOldestHeldVersion);
-    return std::unexpected(std::move(error));
-  }
+  if (!states[newest]) return states[newest];
   if (action.empty()) {
     Json state = *states[newest];
     state.Set("migrations", PendingMigrations(nodes));

@@ -9,6 +9,7 @@
 #include <set>
 
 #include "base/assert.h"
+#include "base/contains.h"
 #include "base/user_text.h"
 #include "cli/config/settings.h"
 #include "door/common/doors.h"
@@ -22,6 +23,8 @@ constexpr std::string_view kPeerListen = "peer_listen";
 constexpr std::string_view kHealthListen = "health_listen";
 constexpr const char* kLoopbackHost = "127.0.0.1";
 constexpr std::size_t kMembersMax = 100;
+constexpr std::array<std::string_view, 3> kRemovedSettings = {
+    "engine_cache_bytes", "engine_memtable_bytes", "log_entries_kept"};
 
 /// Builds a configuration one layer at a time.
 class Layers {
@@ -40,9 +43,11 @@ class Layers {
 
   Status Set(const std::string& name, const std::string& value, const std::string& origin) {
     const Setting* setting = FindSetting(name);
-    if (std::ranges::count(kDeprecatedSettings, name, &DeprecatedSetting::name) != 0) {
-      deprecated_[name] = {name, value, origin};
-      return Ok();
+    if (RangeContains(kRemovedSettings, name)) {
+      return Fail(ErrorCode::kUnknownConfigKey,
+                  fmt::format("{}: '{}' no longer exists. Remove it: 'memory' sizes the caches, "
+                              "the memtables and the logs.",
+                              origin, name));
     }
     if (setting == nullptr) {
       const std::string_view nearest = NearestName(name, SettingNames());
@@ -55,25 +60,6 @@ class Layers {
     if (!taken) return Complaint(name, value, origin, taken.error().message);
     origins_[name] = origin;
     return Ok();
-  }
-
-  /// Call after the last `Set`: an explicit `memory` wins over them, whichever layer it is in.
-  Result<EngineSizes> ApplyDeprecated() {
-    using node::kGiB, node::kMiB, node::SetBytes;
-    EngineSizes sizes;
-    for (const auto& [name, given] : deprecated_) {
-      const bool ignored = origin("memory") != "default" || name == "log_entries_kept";
-      if (!ignored) {
-        const Status taken = name == "engine_cache_bytes"
-                                 ? SetBytes<kMiB, 1024 * kGiB>(given.value, sizes.cache_bytes)
-                                 : SetBytes<kMiB, 4 * kGiB>(given.value, sizes.memtable_bytes);
-        if (!taken) return Complaint(name, given.value, given.origin, taken.error().message);
-      }
-      Warn({ErrorCode::kUnknownConfigKey, Outcome::kNotApplied,
-            fmt::format("{}: '{}' is deprecated{}; use 'memory' alone.", given.origin, name,
-                        ignored ? " and ignored" : ", but still applied")});
-    }
-    return sizes;
   }
 
   /// Complains about the value in force of one setting.
@@ -109,7 +95,6 @@ class Layers {
 
   node::NodeConfig config_;
   std::map<std::string, std::string> origins_;
-  std::map<std::string, SettingInForce> deprecated_;
   std::vector<Error> warnings_;
 };
 
@@ -410,7 +395,6 @@ Result<Configuration> Configure(const ConfigSources& sources) {
   COT_TRY(CheckTogether(layers));
 
   Configuration configuration;
-  COT_ASSIGN(configuration.engine, layers.ApplyDeprecated());
   for (const Setting& setting : Settings()) {
     configuration.settings.push_back(
         {std::string(setting.name), setting.get(layers.config()), layers.origin(setting.name)});

@@ -1,6 +1,5 @@
 #pragma once
 
-#include <array>
 #include <cstddef>
 #include <optional>
 #include <string>
@@ -38,30 +37,11 @@ struct SettingInForce {
   std::string origin;  ///< "default", "/etc/coterie.toml:3", "COTERIE_NAME", "--name"
 };
 
-/// A setting of the first release that `memory` has replaced. It is still accepted, with a warning.
-struct DeprecatedSetting {
-  std::string_view name;
-  std::string_view form;
-  std::string_view help;
-};
-inline constexpr std::array<DeprecatedSetting, 3> kDeprecatedSettings = {{
-    {"engine_cache_bytes", "BYTES", "deprecated: size of the block cache, unless --memory is set"},
-    {"engine_memtable_bytes", "BYTES", "deprecated: size of a memtable, unless --memory is set"},
-    {"log_entries_kept", "COUNT", "deprecated and ignored: --memory bounds the logs"},
-}};
-
-/// Storage engine sizes from deprecated settings. 0: derived from `memory`.
-struct EngineSizes {
-  std::size_t cache_bytes = 0;
-  std::size_t memtable_bytes = 0;
-};
-
 struct Configuration {
   node::NodeConfig node;
-  EngineSizes engine;
   std::vector<SettingInForce> settings;  ///< every setting, in Settings() order
   /// What a node starts in spite of, for its user to hear: unknown names of other nodes (the
-  /// cluster's map knows better) and settings of earlier versions.
+  /// cluster's map knows better).
   std::vector<Error> warnings;
 };
 

@@ -221,32 +221,13 @@ TEST(Config, NamesOfMachinesAreResolved) {
   EXPECT_NE(open.error().message.find("without TLS"), std::string::npos) << open.error().message;
 }
 
-// Claim: a file of an earlier version starts a node still, and its user hears what to remove.
-TEST(Config, SettingsOfEarlierVersions) {
-  const Result<Configuration> old =
-      Configure(FileSources("engine_cache_bytes = \"64MiB\"\nlog_entries_kept = 5000\n"));
-  ASSERT_TRUE(old) << old.error().message;
-  ASSERT_EQ(old->warnings.size(), 2u);
-  EXPECT_NE(old->warnings[0].message.find("n.toml:2: 'engine_cache_bytes'"), std::string::npos)
-      << old->warnings[0].message;
-}
-
-// The first release's engine sizes apply from every source, unless `memory` is set.
-TEST(Config, DeprecatedEngineSizes) {
-  ConfigSources sources = FileSources("engine_cache_bytes = \"64MiB\"\n");
-  sources.environment = {{"COTERIE_ENGINE_MEMTABLE_BYTES", "8MiB"}};
-  sources.flags = {{"engine_cache_bytes", "3GiB"}, {"log_entries_kept", "10"}};
-  const Result<Configuration> sized = Configure(sources);
-  ASSERT_TRUE(sized) << sized.error().message;
-  EXPECT_EQ(sized->engine.cache_bytes, std::size_t{3} << 30);
-  EXPECT_EQ(sized->engine.memtable_bytes, std::size_t{8} << 20);
-  EXPECT_EQ(sized->warnings.size(), 3u);
-  sources.file_text += "memory = \"1GiB\"\n";
-  const Result<Configuration> bounded = Configure(sources);
-  ASSERT_TRUE(bounded) << bounded.error().message;
-  EXPECT_EQ(bounded->engine.cache_bytes, 0u);
-  EXPECT_EQ(bounded->engine.memtable_bytes, 0u);
-  EXPECT_EQ(Refusal("engine_memtable_bytes = \"1KiB\"").code, ErrorCode::kInvalidConfig);
+// A file of an earlier release is refused with the line to remove.
+TEST(Config, RemovedSettings) {
+  const Error removed = Refusal("name = \"n1\"\nengine_cache_bytes = \"64MiB\"\n");
+  EXPECT_EQ(removed.code, ErrorCode::kUnknownConfigKey);
+  EXPECT_TRUE(removed.message.contains("n.toml:2: 'engine_cache_bytes' no longer exists"))
+      << removed.message;
+  EXPECT_EQ(Refusal("hold_version = 11").code, ErrorCode::kInvalidConfig);
 }
 
 // Claim: a name that nobody knows is refused with its code and place; but the names of other nodes

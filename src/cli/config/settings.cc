@@ -10,7 +10,6 @@
 #include "base/user_text.h"
 #include "cli/config/keyspace_text.h"
 #include "client/items.h"
-#include "node/control/version_hold.h"
 #include "node/host/advertised.h"
 #include "node/host/memory.h"
 #include "node/settings/tunables.h"
@@ -372,8 +371,7 @@ const std::array kSettings = {
             [](Text t, NodeConfig& c) {
               c.hold_version = 0;
               return t == "0" ? Ok()
-                              : SetCount<node::kOldestHeldVersion, node::kNewestVersion>(
-                                    t, c.hold_version);
+                              : SetCount<kPreviousVersion, node::kNewestVersion>(t, c.hold_version);
             },
             [](const NodeConfig& c) { return fmt::to_string(c.hold_version); }},
     Live("disk_reserve"),

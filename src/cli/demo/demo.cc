@@ -271,8 +271,8 @@ void WaitHealthy(const std::vector<DemoNode>& nodes, Duration limit,
   }
 }
 
-/// A new cluster serves with an old format version, and refuses newer features, until its leader
-/// has heard from every node.
+/// The data of an earlier release is served at the previous format version, without newer features,
+/// until the leader has heard from every node.
 void WaitForFormatVersion(const std::vector<DemoNode>& nodes,
                           const std::function<bool()>& interrupted) {
   constexpr Duration kLimit = 15s;

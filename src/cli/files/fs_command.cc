@@ -184,14 +184,6 @@ Status ConfigureBucket(const FsOptions& options, const ObjectStore& store) {
     if (!names->empty()) ask.headers.emplace_back(header, *names);
   }
   COT_TRY(store.Send(ask));
-  // An older node ignores this header.
-  if (!options.confine_to.empty() && options.confine_to != keyspace::kNoDataCenter) {
-    COT_ASSIGN(const std::string xml, store.OptionsOf(ask.object));
-    if (S3Document(xml).Text("ConfinedTo").empty()) {
-      return Fail(ErrorCode::kUnimplemented,
-                  "The bucket exists, but is not confined. Remove it, and upgrade all nodes.");
-    }
-  }
   return ExplainBucket(options, store);
 }
 

@@ -129,7 +129,7 @@ Result<bool> RevokeAndForget(const LoginOptions& options) {
   const bool already_invalid = !revoked && revoked.error().code == ErrorCode::kPermissionDenied;
   const std::optional<SavedLogin> saved = FindSavedLogin(nodes);
   const bool is_saved = saved && saved->token == token;
-  // A saved login implies format version 11, so this error means that authentication is disabled.
+  // This error means that authentication is disabled.
   const bool unneeded = is_saved && !revoked && revoked.error().code == ErrorCode::kUnimplemented;
   if (!revoked && !already_invalid && !unneeded) return std::unexpected(revoked.error());
   if (is_saved) COT_TRY(SaveLogin(nodes, std::nullopt));

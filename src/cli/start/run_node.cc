@@ -42,7 +42,7 @@ namespace coterie::cli {
 namespace {
 
 constexpr Duration kStopPatience = 3s;
-constexpr int kRestartToRebuild = -1;  // in the place of an exit code
+constexpr int kRestart = -1;  // in the place of an exit code
 // Beside RocksDB's pools: its timer, and one to spare.
 constexpr int kOtherEngineThreads = 2;
 constexpr std::size_t kMemtablesReserved = 3;  // one engine holds at most three
@@ -88,22 +88,14 @@ runtime::RealOptions OptionsOf(const node::NodeConfig& config, const LogLevelPtr
   return options;
 }
 
-runtime::Task<void> StartServer(Life* life, node::NodeConfig config, EngineSizes engine) {
+runtime::Task<void> StartServer(Life* life, node::NodeConfig config) {
   storage::RocksOptions rocks;
   const node::MemoryShares memory = node::SharesOfMemory(config.memory, config.reactors);
-  rocks.memtable_bytes = engine.memtable_bytes == 0 ? memory.memtable : engine.memtable_bytes;
+  rocks.memtable_bytes = memory.memtable;
   // Memtables are charged to the block cache, so it gets room for them on top.
   const std::size_t memtables = kMemtablesReserved * rocks.memtable_bytes;
-  if (engine.cache_bytes == 0) {
-    rocks.cache = std::make_shared<storage::BlockCache>(memory.first_capacity + memtables);
-    life->block_cache.emplace(life->world, runtime::CacheKind::kBlocks, rocks.cache);
-  } else {
-    // An explicit size is fixed. It may exceed the pool, of which it takes a third at most.
-    rocks.memory_bytes = engine.cache_bytes + memtables;
-    const runtime::CacheUse use{.bytes = std::min(rocks.memory_bytes, memory.cache_pool / 3)};
-    life->block_cache.emplace(
-        life->world, runtime::CacheKind::kBlocks, [use] { return use; }, nullptr);
-  }
+  rocks.cache = std::make_shared<storage::BlockCache>(memory.first_capacity + memtables);
+  life->block_cache.emplace(life->world, runtime::CacheKind::kBlocks, rocks.cache);
   rocks.files_max = node::SharesOf(life->world.DescriptorsMax()).table_files;
   const node::EngineThreads threads =
       node::EngineThreadsFor(config.reactors, runtime::ProcessorsNow());
@@ -139,6 +131,15 @@ int EndWith(runtime::RealWorld& world, LogFormat format, const Error& why) {
   return ExitCodeFor(why);
 }
 
+/// A node opens the shards of an old format in a new process, in which no write of the control
+/// group can still be under way.
+int EndOrRestart(const Life& life, LogFormat format, const Error& why) {
+  if (why.code != ErrorCode::kStopped) return EndWith(life.world, format, why);
+  if (life.signal) return kExitOk;
+  life.world.log().Info("node", "restarting: {}", why.message);
+  return kRestart;
+}
+
 void LogStart(runtime::World& world, const node::NodeConfig& config) {
   const security::Config& security = config.security;
   world.log().Info("node", "coterie {} starts node {} of cluster {}; data in {}; peers {}; {}{}",
@@ -148,7 +149,7 @@ void LogStart(runtime::World& world, const node::NodeConfig& config) {
                    security.insecure ? "; insecure: unauthenticated clients are allowed" : "");
 }
 
-runtime::Task<int> Serve(runtime::RealWorld* world, node::NodeConfig config, EngineSizes engine,
+runtime::Task<int> Serve(runtime::RealWorld* world, node::NodeConfig config,
                          LogLevelPtr log_level) {
   const LogFormat log_format = config.log_format;
   LogStart(*world, config);
@@ -167,15 +168,15 @@ runtime::Task<int> Serve(runtime::RealWorld* world, node::NodeConfig config, Eng
   signals.Spawn(AwaitSignal(&life));
   {
     runtime::Scope start;  // a start may last for long: a joining node waits for its seeds
-    start.Spawn(StartServer(&life, std::move(config), engine));
+    start.Spawn(StartServer(&life, std::move(config)));
     while (!life.signal && !life.started) co_await life.changed.Wait();
     if (!life.started) {
       world->log().Info("node", "stopping on signal {} before it served", *life.signal);
       co_return kExitOk;
     }
   }
-  if (!*life.started && life.rebuild_planned && !life.signal) co_return kRestartToRebuild;
-  if (!*life.started) co_return EndWith(*world, log_format, life.started->error());
+  if (!*life.started && life.rebuild_planned && !life.signal) co_return kRestart;
+  if (!*life.started) co_return EndOrRestart(life, log_format, life.started->error());
   server = std::move(**life.started);
   server->RunBackupSchedules(*backup_workers);
   if (probes) probes->SetNode(server.get());
@@ -193,7 +194,7 @@ runtime::Task<int> Serve(runtime::RealWorld* world, node::NodeConfig config, Eng
     const Error why = *server->node().end();
     probes.reset();
     server.reset();
-    co_return EndWith(*world, log_format, why);
+    co_return EndOrRestart(life, log_format, why);
   }
   if (life.signal) {
     world->log().Info("node", "stopping on signal {}", *life.signal);
@@ -204,7 +205,7 @@ runtime::Task<int> Serve(runtime::RealWorld* world, node::NodeConfig config, Eng
   if (probes) probes->SetNode(nullptr);
   const Instant deadline = world->Now() + kStopPatience;
   co_await server->Stop(deadline);
-  co_return life.signal ? kExitOk : kRestartToRebuild;
+  co_return life.signal ? kExitOk : kRestart;
 }
 
 /// The limit of a file's size is not so low that a log, a table or a manifest of the Engine meets
@@ -235,7 +236,7 @@ Status CheckAddressSpace() {
 
 }  // namespace
 
-int RunNode(node::NodeConfig config, EngineSizes engine) {
+int RunNode(node::NodeConfig config) {
   // A terminal that is closed must not end a node.
   std::signal(SIGHUP, SIG_IGN);
   runtime::EndWithAWord();
@@ -261,8 +262,8 @@ int RunNode(node::NodeConfig config, EngineSizes engine) {
     return Complain(threads.error());
   }
   runtime::RealWorld* const real = world->get();
-  const int code = runtime::BlockOn(*real, Serve(real, std::move(config), engine, log_level));
-  return code == kRestartToRebuild ? Complain(RestartProcess()) : code;
+  const int code = runtime::BlockOn(*real, Serve(real, std::move(config), log_level));
+  return code == kRestart ? Complain(RestartProcess()) : code;
 }
 
 }  // namespace coterie::cli

@@ -95,11 +95,8 @@ int Start(const StartOptions& options) {
     Show(*configuration, options.format);
     return kExitOk;
   }
-  for (const Error& warning : configuration->warnings) {
-    // The error's fixed cause and hint would be wrong for a setting that is still accepted.
-    const bool deprecated = warning.code == ErrorCode::kUnknownConfigKey;
-    fmt::print(stderr, "coterie: {}\n", deprecated ? warning.message : Describe(warning));
-  }
+  for (const Error& warning : configuration->warnings)
+    fmt::print(stderr, "coterie: {}\n", Describe(warning));
   const node::NodeConfig& config = configuration->node;
   if (!options.join_token.empty() && !HasBegun(config.data_dir)) {
     // Not a setting: it is shown nowhere, and goes once it was used.
@@ -114,7 +111,7 @@ int Start(const StartOptions& options) {
   sql::table_shards_max = static_cast<std::uint32_t>(options.sql_table_shards);
   // Tests also start earlier releases, which would refuse an unknown COTERIE_ variable.
   sql::verifies_plans = Environment("SQL_VERIFY_PLANS") == "1";
-  return RunNode(std::move(configuration->node), configuration->engine);
+  return RunNode(std::move(configuration->node));
 }
 
 }  // namespace
@@ -139,7 +136,7 @@ void AddStart(Command& app, Run& run) {
       "KurrentDB, CQL, S3, WebHDFS and mesh listeners stay closed unless you set theirs too.");
   const auto options = std::make_shared<StartOptions>();
   command->AddOption("--config", options->config_path, "read settings from this TOML file");
-  const auto add = [&](const auto& setting) {
+  for (const Setting& setting : Settings()) {
     std::string flag(setting.name);
     std::ranges::replace(flag, '_', '-');
     std::string help(setting.help);
@@ -151,9 +148,7 @@ void AddStart(Command& app, Run& run) {
             ->TypeName(std::string(setting.form));
     // Like a flag, and with a value all the same.
     if (setting.form == kTrueOrFalse) option->ValueCount(0)->ValueCount(0, 1);
-  };
-  for (const Setting& setting : Settings()) add(setting);
-  for (const DeprecatedSetting& setting : kDeprecatedSettings) add(setting);
+  }
   command
       ->AddOption("--join-token", options->join_token,
                   "with --join: single-use token that admits this node (COTERIE_JOIN_TOKEN)")

@@ -6,7 +6,6 @@
 #include <set>
 #include <utility>
 #include "base/coding.h"
-#include "base/feature.h"
 #include "base/text.h"
 #include "client/keyspace_view.h"
 #include "keyspace/explain.h"
@@ -241,7 +240,7 @@ class ClusterPlanner {
       if (!selected)
         return Fail(ErrorCode::kInvalidArgument,
                     fmt::format("The workload {} does not suit {}.", type->name, where));
-      if (type->uses_topics) COT_TRY(CheckTopicsInSql(*type));
+      if (type->uses_topics) COT_TRY(CheckKafkaListener());
       if (!HasListener(*type))
         return Fail(ErrorCode::kConnectFailed,
                     fmt::format("No node has the {} listener.", type->door));
@@ -250,16 +249,7 @@ class ClusterPlanner {
     return Fail(ErrorCode::kInvalidArgument, fmt::format("No workload suits {}.", where));
   }
 
-  Status CheckTopicsInSql(const verify::WorkloadType& type) const {
-    const auto has_feature = [](const NodeView& node) {
-      const auto version = static_cast<std::uint32_t>(node.report->raw["active_version"].Int());
-      return HasFeature(version, Feature::kSqlEffects);
-    };
-    if (std::ranges::none_of(members_, has_feature))
-      return Fail(
-          ErrorCode::kUnimplemented,
-          fmt::format("The workload {} needs format version 12; see `coterie upgrade status`.",
-                      type.name));
+  Status CheckKafkaListener() const {
     const auto listens = [](const NodeView& node) { return !ListenerOf(node, "kafka").empty(); };
     if (std::ranges::any_of(members_, listens)) return Ok();
     return Fail(ErrorCode::kConnectFailed, "No node has the kafka listener.");

@@ -1,4 +1,5 @@
-// What each command of the control keyspace does to the cluster map.
+// What each command of the control keyspace does to the cluster map. A log may begin at any format
+// version, so an entry keeps the meaning that it had under the version that was active then.
 
 #include "node/control/apply.h"
 
@@ -7,7 +8,6 @@
 #include <algorithm>
 
 #include "access/revoke.h"
-#include "base/feature.h"
 #include "keyspace/events.h"
 #include "keyspace/pbft.h"
 #include "keyspace/redis_database.h"
@@ -58,8 +58,7 @@ std::size_t StayingNodes(const ClusterMap& map) {
 /// Gives the promise a Redis database of its own: the one it asks for, or, if it did not choose,
 /// the lowest that is free.
 Status ChooseDatabase(const ClusterMap& map, keyspace::Promise& promise) {
-  if (promise.redis_database == keyspace::kNoRedisDatabase &&
-      !HasFeature(map.active_version, Feature::kOptionalRedisDatabase)) {
+  if (promise.redis_database == keyspace::kNoRedisDatabase && map.active_version < 10) {
     return Fail(ErrorCode::kUnimplemented,
                 "A keyspace without a Redis database needs cluster version 10.");
   }
@@ -132,10 +131,9 @@ ControlOutcome Apply(ControlData& data, const control::Bootstrap& command) {
   if (const auto entry = std::ranges::find_if(command.keyspaces(), IsMainEntry);
       entry != command.keyspaces().end()) {
     promise.redis_database = entry->redis_database();
-    map.active_version = MinVersionOf(Feature::kOptionalRedisDatabase);
+    map.active_version = 10;
   }
-  if (std::ranges::any_of(command.keyspaces(), DeclaresRedisModel))
-    map.active_version = MinVersionOf(Feature::kRedisModel);
+  if (std::ranges::any_of(command.keyspaces(), DeclaresRedisModel)) map.active_version = 11;
   map.active_version = std::max(map.active_version, command.version());
   map.keyspaces.emplace(promise.name, Keyspace{promise, {Shard{kMainShard, Epoch(0), {}}}});
   PlaceVoters(map);
@@ -172,8 +170,7 @@ ControlOutcome DropKeepingGrants(ControlData& data, const std::string& name) {
 /// Grants go by name, so a later keyspace of that name would inherit them.
 ControlOutcome DropKeyspace(ControlData& data, const std::string& name) {
   ControlOutcome outcome = DropKeepingGrants(data, name);
-  if (!outcome.changed || !HasFeature(data.map.active_version, Feature::kDropRevokesGrants))
-    return outcome;
+  if (!outcome.changed || data.map.active_version < 10) return outcome;
   access::Users next = *data.users;
   if (access::RemoveGrantsOn(next, name) > 0) {
     ++next.revision;
@@ -183,8 +180,7 @@ ControlOutcome DropKeyspace(ControlData& data, const std::string& name) {
 }
 
 ControlOutcome ApplySettingOrDrop(ControlData& data, const control::Setting& command) {
-  const bool drops = command.name() == kDropKeepingGrantsSetting &&
-                     HasFeature(data.map.active_version, Feature::kDropRevokesGrants);
+  const bool drops = command.name() == kDropKeepingGrantsSetting && data.map.active_version >= 10;
   return drops ? DropKeepingGrants(data, command.keyspace()) : Apply(data, command);
 }
 
@@ -298,7 +294,7 @@ Status CanSpare(const ClusterMap& map, const NodeInfo& node) {
 /// Whether all that the node holds can move elsewhere.
 Status CanLeave(const ClusterMap& map, NodeId id) {
   for (const auto& [name, keyspace] : map.keyspaces) {
-    if (!keyspace::StaysPut(keyspace.promise, map.active_version)) continue;
+    if (map.active_version >= 7 || !keyspace::IsByzantine(keyspace.promise)) continue;
     for (const Shard& shard : keyspace.shards) {
       if (std::ranges::find(shard.replicas, id, &ShardReplica::node) == shard.replicas.end()) {
         continue;
@@ -414,7 +410,7 @@ ControlOutcome Apply(ControlData& data, const control::SetReplicas& command) {
     std::erase(data.map.EditShard(change.shard)->non_voters, replica.node);
   // If every replica is lost, the group begins again.
   if (Founders* const founders = anew ? data.founders.Edit(change.shard) : nullptr) {
-    const bool told = HasFeature(data.map.active_version, Feature::kBirths);
+    const bool told = data.map.active_version >= 6;
     *founders = {.nodes = {}, .birth = told ? data.map.FindShard(change.shard)->epoch : Epoch()};
     for (const ShardReplica& replica : change.replicas) founders->nodes.push_back(replica.node);
     RefoundLeadership(data.map, change.shard, founders->nodes);
@@ -440,7 +436,7 @@ ControlOutcome Apply(ControlData& data, const control::ChangeLeadership& command
       data.map.keyspaces.find(data.map.KeyspaceOf(known->id)->promise.name)->second;
   Shard& shard = *keyspace.shards.Edit(known->id);
   if (auto* const appoint = std::get_if<primary::Appoint>(&*change)) {
-    appoint->merges_oldest = !HasFeature(data.map.active_version, Feature::kSparedCopies);
+    appoint->merges_oldest = data.map.active_version < 8;
   }
   if (!primary::Apply(shard.leadership, keyspace.promise, gone, *change)) {
     return Refused(ErrorCode::kStaleEpoch, "who leads the shard was changed meanwhile");

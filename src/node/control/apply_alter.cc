@@ -91,7 +91,7 @@ bool Change(std::string_view text, std::uint32_t version, Promise& promise,
     if (equals == std::string_view::npos) return false;
     const std::string_view name = word.substr(0, equals);
     const auto* const placed = std::ranges::find(kPlacementParts, name, &PlacementPart::name);
-    if (placed != std::end(kPlacementParts) && HasFeature(version, Feature::kPlacement)) {
+    if (placed != std::end(kPlacementParts) && version >= 11) {
       if (!placed->set(promise.placement, word.substr(equals + 1))) return false;
       continue;
     }
@@ -102,12 +102,11 @@ bool Change(std::string_view text, std::uint32_t version, Promise& promise,
     const auto* const part = std::ranges::find(kParts, name, &Part::name);
     if (name == kRevision) {
       revision = value;
-    } else if (name == kRedisDatabasePart && HasFeature(version, Feature::kOptionalRedisDatabase) &&
-               value <= keyspace::kNoRedisDatabase) {
+    } else if (name == kRedisDatabasePart && version >= 10 && value <= keyspace::kNoRedisDatabase) {
       promise.redis_database = static_cast<std::uint32_t>(value);
-    } else if (name == kChosenReplicasPart && HasFeature(version, Feature::kDefaultReplicas)) {
+    } else if (name == kChosenReplicasPart && version >= 11) {
       promise.default_replicas = false;
-    } else if (name == kRedisModelPart && HasFeature(version, Feature::kRedisModel)) {
+    } else if (name == kRedisModelPart && version >= 11) {
       promise.partition = keyspace::Partition::kBySlot;
     } else if (name == kClosedToPatternsPart &&
                HasFeature(version, Feature::kClosedToRedisPatterns)) {
@@ -233,7 +232,7 @@ ControlOutcome AlterPromise(ControlData& data, const control::Setting& command) 
                     "vote."});
   }
   const bool grows = to->replicas != keyspace.promise.replicas && keyspace::MovesSeldom(*to);
-  if (grows && !HasFeature(data.map.active_version, Feature::kPbftGrowth)) {
+  if (grows && data.map.active_version < 8) {
     return Refused({ErrorCode::kUnimplemented, Outcome::kNotApplied,
                     "More replicas of a pbft keyspace: not before all nodes run this version."});
   }

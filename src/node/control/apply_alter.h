@@ -18,11 +18,10 @@ inline constexpr char kPromiseSetting[] = "promise";
 inline constexpr char kWantedAck[] = "wanted_ack";
 /// What it is called from now on: not kept as a setting, but made so. See RenamingText.
 inline constexpr char kNameSetting[] = "name";
-/// The same, and its grants go with it. See RenameWithGrants. Requires
-/// Feature::kSqlDatabaseOptions.
+/// The same, and its grants go with it. See RenameWithGrants.
 inline constexpr char kNameWithGrantsSetting[] = "name_with_grants";
 /// Drops the keyspace and keeps those grants, for a successor of the same name. Its value is
-/// ignored, and it is not stored. Requires Feature::kDropRevokesGrants.
+/// ignored, and it is not stored.
 inline constexpr char kDropKeepingGrantsSetting[] = "drop_keeping_grants";
 
 /// What differs between two promises, as a value of kPromiseSetting: "replicas=5 write=3". Whom a

@@ -2,7 +2,6 @@
 
 #include "node/control/apply_alter.h"
 #include "access/users.h"
-#include "base/feature.h"
 #include "keyspace/redis_database.h"
 #include "keyspace/staging.h"
 #include "node/control/apply_replace.h"
@@ -54,7 +53,7 @@ class ApplyAlter : public ::testing::Test {
 };
 
 TEST_F(ApplyAlter, AReplacementTakesTheNameOnce) {
-  data_.map.active_version = MinVersionOf(Feature::kStagedRestores);
+  data_.map.active_version = 12;
   Create({.name = "copy", .replication = Replication::kLeaderless});
   const ShardId shard = Of("copy").shards.front().id, old = Of("cart").shards.front().id;
   const std::uint32_t number = Of("cart").promise.redis_database;
@@ -77,7 +76,7 @@ TEST_F(ApplyAlter, AReplacementTakesTheNameOnce) {
 }
 
 TEST_F(ApplyAlter, AReplacementCanKeepItsTargetAndTakeANumber) {
-  data_.map.active_version = MinVersionOf(Feature::kStagedRestores);
+  data_.map.active_version = 12;
   Create({.name = "copy"});
   const ShardId old = Of("cart").shards.front().id;
   const std::uint32_t number = Of("stock").promise.redis_database;
@@ -93,7 +92,7 @@ TEST_F(ApplyAlter, AReplacementCanKeepItsTargetAndTakeANumber) {
 }
 
 TEST_F(ApplyAlter, TheRedisModelWaitsForItsVersion) {
-  const std::uint32_t since = MinVersionOf(Feature::kRedisModel);
+  const std::uint32_t since = 11;
   Create({.name = "cache"});
   const placement::Keyspace before = Of("cache");
   Promise after = before.promise;
@@ -105,15 +104,9 @@ TEST_F(ApplyAlter, TheRedisModelWaitsForItsVersion) {
   EXPECT_EQ(Of("cache").promise, after);
   EXPECT_EQ(Of("cache").shards.front().replicas, before.shards.front().replicas);
 
-  control::Command create;
-  ToProto(after, create.mutable_create_keyspace());
   control::Command bootstrap;
   ToProto(data_.map.nodes.begin()->second, bootstrap.mutable_bootstrap()->add_nodes());
   ToProto(after, bootstrap.mutable_bootstrap()->add_keyspaces());
-  for (const control::Command& command : {create, bootstrap}) {
-    EXPECT_FALSE(Understands(command, since - 1).has_value());
-    EXPECT_TRUE(Understands(command, since).has_value());
-  }
   ControlData founded;
   EXPECT_TRUE(ApplyControl(founded, bootstrap).status.has_value());
   EXPECT_EQ(founded.map.active_version, since);
@@ -201,7 +194,7 @@ TEST_F(ApplyAlter, AKeyspaceTakesThePlaceOfAnother) {
 // other names stay, whether or not those keyspaces exist.
 TEST_F(ApplyAlter, ARenamedDatabaseHasItsOwnGrantsAndNoOthers) {
   const auto on = [](const char* name) { return access::Grant{name, {}, access::kRead}; };
-  data_.map.active_version = MinVersionOf(Feature::kSqlDatabaseOptions);
+  data_.map.active_version = 12;
   Create({.name = "old", .partition = keyspace::Partition::kRange});
   access::Users users;
   users.users["ann"].grants = {on("*"), on("old")};
@@ -230,11 +223,11 @@ TEST_F(ApplyAlter, DroppingAKeyspaceRevokesItsGrants) {
   data_.users = std::make_shared<const access::Users>(users);
   control::Command drop;
   drop.set_drop_keyspace("cart");
-  data_.map.active_version = MinVersionOf(Feature::kDropRevokesGrants) - 1;
+  data_.map.active_version = 10 - 1;
   EXPECT_TRUE(Do(drop).has_value());
   EXPECT_EQ(*data_.users, users);
 
-  data_.map.active_version = MinVersionOf(Feature::kDropRevokesGrants);
+  data_.map.active_version = 10;
   Create({.name = "cart"});
   EXPECT_TRUE(Set("cart", kDropKeepingGrantsSetting, "yes").has_value());
   EXPECT_EQ(Do(drop).error().code, ErrorCode::kNoKeyspace);

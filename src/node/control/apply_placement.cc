@@ -9,7 +9,6 @@
 #include <utility>
 
 #include "base/contains.h"
-#include "base/feature.h"
 #include "node/control/apply_ranges.h"
 #include "node/control/default_replicas.h"
 #include "placement/assignment.h"
@@ -21,7 +20,7 @@ namespace coterie::node {
 namespace {
 
 Status CheckPlacementVersion(const placement::ClusterMap& map) {
-  if (HasFeature(map.active_version, Feature::kPlacement)) return Ok();
+  if (map.active_version >= 11) return Ok();
   return Fail(ErrorCode::kUnimplemented, "Upgrade all nodes before you set a placement.");
 }
 
@@ -111,7 +110,7 @@ ControlOutcome Apply(ControlData& data, const control::AssignReplicas& command) 
 }
 
 std::optional<control::Command> NonVotersCommand(const placement::ClusterMap& map) {
-  if (!HasFeature(map.active_version, Feature::kPlacement)) return std::nullopt;
+  if (map.active_version < 11) return std::nullopt;
   const std::vector<placement::NonVoterChange> changes = placement::NextNonVoters(map);
   if (changes.empty()) return std::nullopt;
   control::Command command;

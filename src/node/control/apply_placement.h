@@ -12,7 +12,7 @@ namespace coterie::node {
 
 /// Gives the shards of [begin, end) of a range keyspace their own placement; `end` "": up to the
 /// last key; nullopt: the keyspace's again. Shards must begin at both keys. Existing replicas then
-/// move, until placement::IsSpanWithinConfinement. Requires Feature::kPlacement.
+/// move, until placement::IsSpanWithinConfinement.
 control::Command PlaceSpanCommand(std::string keyspace, std::string begin, std::string end,
                                   const std::optional<keyspace::Placement>& placement);
 /// Errors: kNoKeyspace, kUnimplemented, kInvalidArgument, kPromiseContradiction, kTooFewNodes;

@@ -6,7 +6,6 @@
 
 #include <utility>
 
-#include "base/feature.h"
 #include "base/random.h"
 #include "node/control/apply_alter.h"
 #include "placement/confinement.h"
@@ -27,7 +26,7 @@ class PlacementCommands : public ::testing::Test {
       ToProto(NodeIn(id, fmt::format("dc{}", (id + 3) / 4)),
               command.mutable_bootstrap()->add_nodes());
     EXPECT_EQ(Run(command), "");
-    data_.map.active_version = MinVersionOf(Feature::kPlacement);
+    data_.map.active_version = 11;
   }
 
   static placement::NodeInfo NodeIn(std::uint64_t id, std::string data_center) {
@@ -151,7 +150,6 @@ TEST_F(PlacementCommands, RefuseWhatCannotBeKept) {
                 "multi-leader");
   --data_.map.active_version;
   ExpectRefusal(CreateRanges({.confined_to = {"dc1"}}), "Upgrade all nodes");
-  EXPECT_FALSE(Understands(PlaceSpanCommand("k", "a", "b", {}), data_.map.active_version));
   EXPECT_EQ(data_.map.Find("k"), nullptr);
 }
 

@@ -6,7 +6,6 @@
 #include <string_view>
 #include <utility>
 
-#include "base/feature.h"
 #include "base/text.h"
 #include "node/control/apply_alter.h"
 #include "node/control/apply_replace.h"
@@ -48,7 +47,7 @@ ControlOutcome Set(ControlData& data, const control::Setting& command) {
         ErrorCode::kInvalidArgument,
         fmt::format("a setting's name and value have at most {} bytes each", kSettingBytesMax));
   }
-  if (IsRemovalMark(of) && HasFeature(data.map.active_version, Feature::kOidcProviders)) {
+  if (IsRemovalMark(of) && data.map.active_version >= 12) {
     AddRemovalMark(next, of.name, ParseRemovalDate(command.value()));
   } else {
     next.settings[of] = command.value();
@@ -120,20 +119,16 @@ ControlOutcome Apply(ControlData& data, const control::Setting& command) {
   }
   if (command.name() == kPromiseSetting) return AlterPromise(data, command);
   if (command.name() == kNameSetting) return RenameKeyspace(data, command);
-  if (command.name() == kNameWithGrantsSetting &&
-      HasFeature(data.map.active_version, Feature::kSqlDatabaseOptions)) {
+  if (command.name() == kNameWithGrantsSetting && data.map.active_version >= 12) {
     return RenameWithGrants(data, command);
   }
-  if (command.name() == kReplacesSetting &&
-      HasFeature(data.map.active_version, Feature::kStagedRestores)) {
+  if (command.name() == kReplacesSetting && data.map.active_version >= 12) {
     return ApplyReplacement(data, command);
   }
-  if (command.name() == kRaiseReplicasSetting &&
-      HasFeature(data.map.active_version, Feature::kDefaultReplicas)) {
+  if (command.name() == kRaiseReplicasSetting && data.map.active_version >= 11) {
     return RaiseDefaultReplicas(data.map, command);
   }
-  if (HasFeature(data.map.active_version, Feature::kStagedRestores) &&
-      IsFromSupersededRestore(*data.policy, command)) {
+  if (data.map.active_version >= 12 && IsFromSupersededRestore(*data.policy, command)) {
     return Refused(ErrorCode::kBeingRestored, "Another restore of the cluster has taken over.");
   }
   ControlOutcome outcome = Set(data, command);

@@ -11,8 +11,7 @@ namespace coterie::node {
 /// kUnimplemented (it is not partitioned by range), kInvalidArgument, kStaleEpoch.
 ControlOutcome Apply(ControlData& data, const control::ChangeBorder& command);
 /// A flag beside the shard's ID in Command.end_border_work. Without it, a late duplicate of a
-/// split's end would end a merge that has begun since, and remove the shard with its data. Needs
-/// Feature::kIndivisibleShards.
+/// split's end would end a merge that has begun since, and remove the shard with its data.
 inline constexpr std::uint64_t kEndsOnlySplit = std::uint64_t{1} << 63U;
 /// The log of the shard before says that this is done.
 ControlOutcome EndBorderWork(ControlData& data, std::uint64_t shard_and_flag);

@@ -9,7 +9,6 @@
 namespace coterie::node {
 
 /// Puts the keyspace in the place of another. It is not stored, and its value is a ReplacementText.
-/// Requires Feature::kStagedRestores.
 inline constexpr char kReplacesSetting[] = "replaces";
 
 struct Replacement {

@@ -145,15 +145,13 @@ TEST_F(ControlApply, RedisDatabasesChangeFromVersion10) {
   EXPECT_EQ(data_.map.FindDatabase(1023)->promise.name, "b");
 }
 
-// A first map in which `main` has no number is of version 10, and an older node stops at it.
+// A first map in which `main` has no number is of version 10, unless it names another.
 TEST_F(ControlApply, BootstrapWithMainEntry) {
   control::Command command;
   *command.mutable_bootstrap()->add_nodes() = NodeNamed(1, "n1");
   ToProto(keyspace::Promise{.name = "redis", .replicas = 1},
           command.mutable_bootstrap()->add_keyspaces());
   AddMainEntry(keyspace::kNoRedisDatabase, command.mutable_bootstrap());
-  EXPECT_FALSE(Understands(command, 9).has_value());
-  EXPECT_TRUE(Understands(command, 10).has_value());
   data_ = ControlData();
   ASSERT_TRUE(Do(command).changed);
   EXPECT_EQ(data_.map.active_version, 10U);
@@ -396,7 +394,6 @@ TEST_F(ControlApply, Settings) {
   EXPECT_EQ(data_.policy->settings.size(), 1U);
   EXPECT_TRUE(Do(Setting("", "request_timeout", "")).changed);
   EXPECT_EQ(*data_.policy, Policy());
-  EXPECT_EQ(Understands(Setting("", "a", "b"), 6).error().code, ErrorCode::kNewerCommand);
 }
 
 // A join token lets one machine in, before its time is over; that one may ask again.
@@ -441,7 +438,6 @@ TEST_F(ControlApply, ExpectedMachines) {
   EXPECT_EQ(Do(Add("n5", 78)).node, NodeId(4)) << "it asks again: its answer was lost";
   ASSERT_TRUE(Do(expect("10.0.0.6:7071", "")).changed);
   EXPECT_EQ(CodeOf(Add("n6", 79)), ErrorCode::kPermissionDenied) << "it is expected no longer";
-  EXPECT_EQ(Understands(expect("10.0.0.6:7071", "yes"), 7).error().code, ErrorCode::kNewerCommand);
 }
 
 }  // namespace

@@ -2,20 +2,16 @@
 
 #include <utility>
 
-#include "base/feature.h"
-
 namespace coterie::node {
 
-std::vector<std::string> EncodeBatches(std::vector<control::Command> commands,
-                                       std::uint32_t active_version) {
-  const std::size_t commands_max =
-      HasFeature(active_version, Feature::kMapDeltas) ? kBatchCommandsMax : 1;
+std::vector<std::string> EncodeBatches(std::vector<control::Command> commands) {
   std::vector<std::string> entries;
   for (std::size_t next = 0; next < commands.size();) {
     control::Command entry;
     control::Batch& batch = *entry.mutable_batch();
     const std::size_t first = next;
-    for (std::size_t bytes = 0; next < commands.size() && next - first < commands_max; ++next) {
+    for (std::size_t bytes = 0; next < commands.size() && next - first < kBatchCommandsMax;
+         ++next) {
       bytes += commands[next].ByteSizeLong();
       if (bytes > kBatchBytesMax && next > first) break;
       *batch.add_commands() = std::move(commands[next]);

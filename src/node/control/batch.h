@@ -1,7 +1,6 @@
 #pragma once
 
 #include <cstddef>
-#include <cstdint>
 #include <string>
 #include <vector>
 
@@ -13,10 +12,9 @@ namespace coterie::node {
 inline constexpr std::size_t kBatchCommandsMax = 1000;
 inline constexpr std::size_t kBatchBytesMax = 256u << 10;
 
-/// Encodes `commands`, in their order, as few entries of the control log as the cluster's
-/// `active_version` allows. A batch skips the commands that are refused and succeeds anyway, so the
-/// proposer learns their effects from the map. An entry with one command fails if that is refused.
-std::vector<std::string> EncodeBatches(std::vector<control::Command> commands,
-                                       std::uint32_t active_version);
+/// Encodes `commands`, in their order, as few entries of the control log. A batch skips the
+/// commands that are refused and succeeds anyway, so the proposer learns their effects from the
+/// map. An entry with one command fails if that is refused.
+std::vector<std::string> EncodeBatches(std::vector<control::Command> commands);
 
 }  // namespace coterie::node

@@ -4,7 +4,6 @@
 #include <cstdint>
 #include <string>
 
-#include "base/feature.h"
 #include "base/ids.h"
 #include "placement/shared_map.h"
 
@@ -35,9 +34,9 @@ struct RangeLimits {
 /// The default of RangeLimits::split_bytes before format version 11.
 inline constexpr std::uint64_t kLegacySplitBytes = std::uint64_t{64} << 20U;
 
-/// The limits of a keyspace for which none are stored. Nodes of all versions must agree on them.
+/// For the state machine: the limits of a keyspace for which none are stored.
 inline RangeLimits DefaultRangeLimits(std::uint32_t active_version) {
-  if (HasFeature(active_version, Feature::kLoadReports)) return {};
+  if (active_version >= 11) return {};
   return {.split_bytes = kLegacySplitBytes};
 }
 

@@ -4,7 +4,6 @@
 #include <iterator>
 #include <utility>
 
-#include "base/feature.h"
 #include "node/control/apply_policy.h"
 #include "node/control/apply_schema.h"
 #include "node/control/codec_parts.h"
@@ -38,12 +37,6 @@ const DoorField* FieldOf(std::string_view door) {
 }
 
 }  // namespace
-
-placement::DoorAddresses KnownAt(std::uint32_t version, placement::DoorAddresses addresses) {
-  if (HasFeature(version, Feature::kAnyDoor)) return addresses;
-  std::erase_if(addresses, [](const auto& one) { return FieldOf(one.first) == nullptr; });
-  return addresses;
-}
 
 void ToProto(const NodeInfo& node, control::Node* out) {
   out->set_id(node.id.value);

@@ -21,15 +21,12 @@ namespace coterie::node {
 struct Founders {
   std::vector<NodeId> nodes;  ///< ascending; empty: not of such a keyspace
   /// Every replica was lost, and the group began anew with these in this epoch; 0: it never did, or
-  /// before Feature::kBirths.
+  /// before version 6.
   Epoch birth;
   /// Of a range shard: where it ended then; "": nowhere.
   std::string end{};
   bool operator==(const Founders&) const = default;
 };
-
-/// What may be said of `addresses` in a command while `version` is active.
-placement::DoorAddresses KnownAt(std::uint32_t version, placement::DoorAddresses addresses);
 
 /// All that the control keyspace holds. A copy shares what grows with nodes and shards. A new
 /// member needs its encoding in codec.cc and its difference in delta.cc.

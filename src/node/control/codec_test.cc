@@ -4,7 +4,6 @@
 
 #include <gtest/gtest.h>
 
-#include "base/feature.h"
 
 namespace coterie::node {
 namespace {
@@ -67,9 +66,6 @@ TEST(ControlCodec, ClosedDoorsAreNotWritten) {
   control::Node message;
   ASSERT_TRUE(message.ParseFromString(bytes));
   EXPECT_EQ(FromProto(message), Node({{"redis", "r:1"}}));
-  EXPECT_EQ(KnownAt(MinVersionOf(Feature::kAnyDoor) - 1, {{"kafka", "k:1"}, {"redis", "r:1"}}),
-            (placement::DoorAddresses{{"redis", "r:1"}}));
-  EXPECT_EQ(KnownAt(MinVersionOf(Feature::kAnyDoor), {{"kafka", "k:1"}}).size(), 1u);
 }
 
 }  // namespace

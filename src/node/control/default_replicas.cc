@@ -4,6 +4,7 @@
 #include <optional>
 #include <string_view>
 
+#include "base/contains.h"
 #include "base/text.h"
 #include "keyspace/traits.h"
 #include "placement/confinement.h"
@@ -66,11 +67,14 @@ ControlOutcome RaiseDefaultReplicas(placement::ClusterMap& map, const control::S
 std::vector<std::string> FindUnmarkedDefaults(const placement::ClusterMap& map,
                                               const std::vector<keyspace::Promise>& configured) {
   std::vector<std::string> names;
-  for (const std::string_view name : kBuiltInKeyspaces) {
-    const placement::Keyspace* const found = map.Find(name);
+  if (map.active_version >= 11) return names;
+  for (const auto& [name, found] : map.keyspaces) {
+    // On a single node, no user had a choice.
+    const bool unchosen =
+        RangeContains(kBuiltInKeyspaces, name) || (map.nodes.size() == 1 && name != kMainKeyspace);
     const auto listed = std::ranges::find(configured, name, &keyspace::Promise::name);
-    if (found != nullptr && CanFollowCluster(found->promise) &&
-        found->promise.replicas == DefaultReplicasOf(map) &&
+    if (unchosen && CanFollowCluster(found.promise) &&
+        found.promise.replicas == DefaultReplicasOf(map) &&
         (listed == configured.end() || listed->default_replicas)) {
       names.emplace_back(name);
     }

@@ -13,7 +13,6 @@ namespace coterie::node {
 inline constexpr std::uint32_t kDefaultReplicas = 3;
 
 /// Raises such a keyspace to the setting's value, and leaves any other alone. It is not stored.
-/// Requires Feature::kDefaultReplicas.
 inline constexpr char kRaiseReplicasSetting[] = "raise_default_replicas";
 
 /// For a keyspace that is created now: one replica for each node that stays, up to the default.
@@ -29,8 +28,9 @@ void FitDefaultReplicas(placement::ClusterMap& map);
 /// Applies kRaiseReplicasSetting. Errors: kNoKeyspace, kMalformed, kTooFewNodes.
 ControlOutcome RaiseDefaultReplicas(placement::ClusterMap& map, const control::Setting& command);
 
-/// Earlier versions did not record who chose the replicas. This names the keyspaces that Coterie
-/// creates by itself and that still have the default. `configured`: NodeConfig::default_keyspaces.
+/// Maps from before version 11 do not record who chose the replicas. This names the keyspaces that
+/// still have the default, and that Coterie has created by itself or that are on a single node.
+/// `configured`: NodeConfig::default_keyspaces.
 std::vector<std::string> FindUnmarkedDefaults(const placement::ClusterMap& map,
                                               const std::vector<keyspace::Promise>& configured);
 /// Marks those that exist.

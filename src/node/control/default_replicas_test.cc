@@ -7,7 +7,6 @@
 #include <string>
 #include <vector>
 
-#include "base/feature.h"
 #include "node/control/apply_alter.h"
 
 namespace coterie::node {
@@ -28,7 +27,7 @@ class DefaultReplicas : public ::testing::Test {
   Status Do(const control::Command& command) { return ApplyControl(data_, command).status; }
   void Upgrade(const std::vector<keyspace::Promise>& configured = {}) {
     control::Command command;
-    command.set_raise_version(MinVersionOf(Feature::kDefaultReplicas));
+    command.set_raise_version(11);
     for (const std::string& name : FindUnmarkedDefaults(data_.map, configured))
       command.add_default_replicas(name);
     EXPECT_TRUE(Do(command).has_value());
@@ -99,13 +98,21 @@ TEST_F(DefaultReplicas, ShrinkToThreeButNoFurther) {
   EXPECT_FALSE(Drain(3).has_value());
 }
 
-// An upgrade marks the keyspaces that Coterie has created, and none that a user has.
+// On a single node, an upgrade marks all keyspaces but those of the configuration.
 TEST_F(DefaultReplicas, AreRecognizedAfterAnUpgrade) {
   for (const char* const name : {"streams", "redis", "orders"}) Create(name, false);
   Upgrade({{.name = "redis", .replicas = 1}});
   GrowTo(3);
   EXPECT_EQ(Replicas("streams"), 3u);
   EXPECT_EQ(Replicas("redis"), 1u);
+  EXPECT_EQ(Replicas("orders"), 3u);
+}
+
+TEST_F(DefaultReplicas, AreNotAssumedWhereAUserHadAChoice) {
+  GrowTo(2);
+  Create("orders", false);
+  Upgrade();
+  GrowTo(3);
   EXPECT_EQ(Replicas("orders"), 1u);
 }
 

@@ -7,8 +7,7 @@
 namespace coterie::node {
 
 /// What turns `before` into `after`, which may be any number of versions later. If `after` was
-/// derived from `before`, the cost follows the number of changes and of keyspaces. A delta may be
-/// stored or sent only once Feature::kMapDeltas is active.
+/// derived from `before`, the cost follows the number of changes and of keyspaces.
 control::Delta DeltaOf(const ControlData& before, const ControlData& after);
 
 /// The result shares with `data` all that the delta leaves unchanged. Errors: kStaleEpoch, if the

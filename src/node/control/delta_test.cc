@@ -97,7 +97,6 @@ TEST(RangeShardLimit, RisesWithVersion11) {
     ControlData data = ClusterWithRanges(keyspace::kShardsMax, version);
     EXPECT_EQ(ApplyControl(data, BorderChange("bank", BorderKey(3))).changed, version == 11);
     const control::Command create = testing::CreateRanges("wide", keyspace::kShardsMax + 1);
-    EXPECT_TRUE(Understands(create, version).has_value());
     EXPECT_EQ(ApplyControl(data, create).changed, version == 11);
   }
 }
@@ -118,12 +117,11 @@ TEST(ControlBatch, HasTheEffectOfItsCommandsInOneVersion) {
     commands.push_back(testing::DrawShardCommand(singly, random));
     ApplyControl(singly, commands.back());
   }
-  const auto entries = ParseEntries(EncodeBatches(commands, kDeltaVersion));
+  const auto entries = ParseEntries(EncodeBatches(commands));
   ASSERT_EQ(entries.size(), 3U);
   ControlData batched = start;
   for (const control::Command& entry : entries) {
     EXPECT_TRUE(Understands(entry, kDeltaVersion).has_value());
-    EXPECT_FALSE(Understands(entry, kDeltaVersion - 1).has_value());
     EXPECT_TRUE(ApplyControl(batched, entry).status.has_value());
   }
   EXPECT_LE(batched.map.version, start.map.version + entries.size());
@@ -132,15 +130,13 @@ TEST(ControlBatch, HasTheEffectOfItsCommandsInOneVersion) {
   EXPECT_TRUE(EncodeControlData(batched) == EncodeControlData(singly));
 }
 
-TEST(ControlBatch, IsBoundedAndWaitsForItsVersion) {
+TEST(ControlBatch, IsBounded) {
   const std::vector<control::Command> large(
       5, BorderChange("bank", std::string(kBatchBytesMax / 3, 'k')));
-  const auto entries = ParseEntries(EncodeBatches(large, kDeltaVersion));
+  const auto entries = ParseEntries(EncodeBatches(large));
   ASSERT_EQ(entries.size(), 3U);
   EXPECT_EQ(entries[0].batch().commands_size(), 2);
   EXPECT_EQ(entries[2].SerializeAsString(), large[0].SerializeAsString());
-  EXPECT_EQ(EncodeBatches(large, kDeltaVersion - 1),
-            std::vector<std::string>(5, large[0].SerializeAsString()));
 }
 
 TEST(ControlBatch, SkipsNestedBatchesAndStopsAtNewerCommands) {

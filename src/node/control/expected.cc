@@ -4,7 +4,6 @@
 
 #include <utility>
 
-#include "base/feature.h"
 #include "node/control/voters.h"
 
 namespace coterie::node {
@@ -43,15 +42,8 @@ std::vector<std::string> ExpectedIn(const Policy& policy) {
   return all;
 }
 
-Task<Status> Expect(Control* control, OperatorControl* operators, std::string peer,
-                    Instant deadline) {
-  // After a start nodes have yet to say which version they are.
-  while (!HasFeature(control->map()->active_version, Feature::kExpectations)) {
-    if (co_await control->changed().WaitUntil(deadline)) continue;
-    co_return Fail(ErrorCode::kUnimplemented, "a node of an earlier version is in the cluster");
-  }
-  const Status done = co_await operators->Set(NameOf(peer), kYes, deadline);
-  co_return done;
+Task<Status> Expect(OperatorControl* operators, std::string peer, Instant deadline) {
+  return operators->Set(NameOf(peer), kYes, deadline);
 }
 
 Task<Status> ForgetExpected(OperatorControl* operators, std::string peer, Instant deadline) {

@@ -21,9 +21,8 @@ namespace coterie::node {
 std::vector<std::string> ExpectedIn(const Policy& policy);
 
 /// One that is expected already stays so. Errors: kInvalidArgument: a node has that address;
-/// kUnimplemented: an older node is in the cluster; and those of OperatorControl. Both outlive it.
-runtime::Task<Status> Expect(Control* control, OperatorControl* operators, std::string peer,
-                             Instant deadline);
+/// and those of OperatorControl.
+runtime::Task<Status> Expect(OperatorControl* operators, std::string peer, Instant deadline);
 /// It is expected no longer.
 runtime::Task<Status> ForgetExpected(OperatorControl* operators, std::string peer,
                                      Instant deadline);

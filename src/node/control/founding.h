@@ -8,10 +8,9 @@
 
 namespace coterie::node {
 
-// From version 10 on, the keyspaces of a Bootstrap command may include an entry for `main`. It sets
-// the Redis database of `main` and activates version 10 with the first map. Its replication is a
-// value that no protocol has, so an older node stops at the command instead of ignoring the entry
-// and building a different map.
+// The keyspaces of a Bootstrap command include an entry for `main`, which sets its Redis database.
+// Its replication is a value that no protocol has. In a command without a version, the entry
+// activates version 10.
 
 inline constexpr std::uint32_t kMainEntryReplication = 255;
 /// The Redis database of `main` without such an entry.
@@ -28,8 +27,7 @@ inline bool IsMainEntry(const control::Promise& entry) {
   return entry.name() == kMainKeyspace && entry.replication() == kMainEntryReplication;
 }
 
-/// A keyspace of the Redis model in a Bootstrap command activates version 11 with the first map, so
-/// that its clients never see the etcd model. An older node stops at the unknown partition.
+/// In a Bootstrap command without a version, a keyspace of the Redis model activates version 11.
 inline bool DeclaresRedisModel(const control::Promise& entry) {
   return entry.partition() == static_cast<std::uint32_t>(keyspace::Partition::kBySlot);
 }

@@ -2,14 +2,12 @@
 
 #include <cstddef>
 
-#include "base/feature.h"
 #include "placement/cluster_map.h"
 
 namespace coterie::node {
 
-/// The node limit once Feature::kLargeClusters is active.
 inline constexpr std::size_t kLargeNodesMax = 2'000;
-/// From version 12, a cluster is large (ClusterMap::large) once it has had more nodes than this.
+/// A cluster is large (ClusterMap::large) once it has had more nodes than this.
 /// server/tree_threshold_sim_test.cc measures what that saves.
 inline constexpr std::size_t kSmallClusterNodesMax = 32;
 
@@ -19,8 +17,7 @@ inline constexpr char kLargeClusterHelp[] =
     "whether only the voters replicate the cluster map and `main`; set by the 33rd node, and "
     "cannot be undone";
 
-inline bool MayBeLarge(const placement::ClusterMap& map) {
-  return HasFeature(map.active_version, Feature::kLargeClusters);
-}
+/// False only while entries from before version 11 are replayed.
+inline bool MayBeLarge(const placement::ClusterMap& map) { return map.active_version >= 11; }
 
 }  // namespace coterie::node

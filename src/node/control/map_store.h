@@ -13,8 +13,7 @@
 namespace coterie::node {
 
 /// The durable copy of ControlData on a node that has no replica of the control keyspace. Such a
-/// node must save a version here before it publishes it (invariant 14 of node/ordered). It may be
-/// used only once Feature::kMapDeltas is active.
+/// node must save a version here before it publishes it (invariant 14 of node/ordered).
 class MapStore {
  public:
   /// Opens or creates the store in `dir`. `version` is the format version that this node knows.

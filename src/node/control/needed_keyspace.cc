@@ -2,25 +2,22 @@
 
 #include <cstdint>
 
-#include "node/control/default_database.h"
 #include "node/control/default_replicas.h"
 #include "resilience/backoff.h"
 
 namespace coterie::node {
 namespace {
 
-/// Somebody else makes it, or it can be made soon: after a start nodes have yet to say which
-/// version they are.
+/// Another node has created it, or the number of nodes has changed meanwhile.
 bool MayCome(const Error& error) {
-  return error.code == ErrorCode::kKeyspaceExists || error.code == ErrorCode::kUnimplemented ||
-         error.code == ErrorCode::kTooFewNodes;
+  return error.code == ErrorCode::kKeyspaceExists || error.code == ErrorCode::kTooFewNodes;
 }
 
 }  // namespace
 
 runtime::Task<Status> MakeNeededKeyspace(runtime::Executor* executor, Control* control,
                                          keyspace::Promise promise, Instant deadline,
-                                         std::optional<std::uint32_t> redis_database) {
+                                         std::uint32_t redis_database) {
   for (resilience::Backoff backoff(resilience::kRoutingRetry);;) {
     const placement::ClusterMapPtr map = control->map();
     if (map->Find(promise.name) != nullptr) co_return Ok();
@@ -31,7 +28,7 @@ runtime::Task<Status> MakeNeededKeyspace(runtime::Executor* executor, Control* c
     }
     promise.replicas = DefaultReplicasOf(*map);
     promise.default_replicas = true;
-    promise.redis_database = redis_database.value_or(DefaultRedisDatabase(*map));
+    promise.redis_database = redis_database;
     const Status made = co_await control->CreateKeyspace(promise, deadline);
     if (made) continue;
     const Instant next = executor->Now() + backoff.Next();

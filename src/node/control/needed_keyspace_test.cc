@@ -32,7 +32,7 @@ class SlowControl final : public Control {
   runtime::Notification& changed() override { return changed_; }
   Task<Status> CreateKeyspace(keyspace::Promise promise, Instant) override {
     co_await runtime::Sleep(executor_, takes);
-    if (refusals-- > 0) co_return Fail(ErrorCode::kUnimplemented);
+    if (refusals-- > 0) co_return Fail(ErrorCode::kTooFewNodes);
     known.keyspaces[promise.name].promise = promise;
     co_return Ok();
   }
@@ -78,7 +78,7 @@ TEST_F(NeededKeyspace, IsRefusedInTheEnd) {
   control_.refusals = 100;
   const Status made = MakeWithin(1s);
   ASSERT_FALSE(made.has_value());
-  EXPECT_EQ(made.error().code, ErrorCode::kUnimplemented);
+  EXPECT_EQ(made.error().code, ErrorCode::kTooFewNodes);
 }
 
 }  // namespace

@@ -22,8 +22,8 @@ class OperatorControl {
   /// Notified after every change of it, and of the cluster map.
   virtual runtime::Notification& changed() = 0;
 
-  // Errors of all: those of node::Control; kUnimplemented while a node of an earlier version is in
-  // the cluster; and, not applied, what is named. They answer once this node knows the change.
+  // Errors of all: those of node::Control; and, not applied, what is named. They answer once this
+  // node knows the change.
 
   /// `value` "": the usual one again. Errors: kNoKeyspace, kInvalidArgument.
   virtual runtime::Task<Status> Set(SettingName setting, std::string value, Instant deadline) = 0;
@@ -50,7 +50,7 @@ class OperatorControl {
 
   /// The format version at which the cluster is held (version_hold.h); 0: it is not held.
   virtual std::uint32_t held_version() const = 0;
-  /// Holds the active version. Error kInvalidArgument: it is too old, or has risen meanwhile.
+  /// Holds the active version. Error kInvalidArgument: it has risen meanwhile.
   virtual runtime::Task<Status> HoldVersion(Instant deadline) = 0;
   /// Activates the version of this node, and ends a hold. Error kInvalidArgument: a node is older,
   /// or its version is not known.

@@ -6,7 +6,6 @@
 #include <string_view>
 #include <utility>
 
-#include "base/feature.h"
 #include "base/knob.h"
 #include "node/control/codec_parts.h"
 #include "node/control/delta.h"
@@ -117,8 +116,8 @@ void ControlRecords::WriteWhole(const ControlData& next, storage::Batch& batch) 
   delta_bytes_ = 0;
   checkpoint_bytes_ = 0;
   std::string bytes = EncodeControlData(next);
-  if (bytes.size() <= kWholeBytesMax.value() ||
-      !HasFeature(next.map.active_version, Feature::kMapDeltas)) {
+  // A node that waits with an old map must stay readable for its earlier release.
+  if (bytes.size() <= kWholeBytesMax.value() || next.map.active_version < 11) {
     batch.Put(kDataKey, std::move(bytes));
     return;
   }

@@ -10,7 +10,7 @@
 namespace coterie::node {
 
 /// The layout of ControlData in an engine. A small state is one record that every change replaces.
-/// Once Feature::kMapDeltas is active, a large one is a checkpoint and the deltas that follow it.
+/// From version 11 on, a large one is a checkpoint and the deltas that follow it.
 class ControlRecords {
  public:
   /// Replaces data() with the contents of `engine`. `version` is the format version that this node

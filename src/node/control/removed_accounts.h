@@ -17,7 +17,7 @@
 
 // A provider's tokens outlive the user that they created, so removing an external user leaves a
 // mark: a setting of the cluster with the date, in seconds since 1970, up to which the account's
-// tokens are refused. Marks need Feature::kOidcProviders.
+// tokens are refused.
 //
 // A token can have any lifetime, so no mark expires. Instead the oldest ones merge into one date,
 // up to which no token creates a user.

@@ -1,7 +1,6 @@
 #pragma once
 
-// The settings by which a later restore takes over from an earlier one, running or killed. Both
-// require Feature::kStagedRestores.
+// The settings by which a later restore takes over from an earlier one, running or killed.
 namespace coterie::node {
 
 /// Of a keyspace: the only attempt that may fill it in place. A swap removes it.

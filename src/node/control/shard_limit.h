@@ -3,7 +3,6 @@
 #include <cstddef>
 #include <cstdint>
 
-#include "base/feature.h"
 #include "keyspace/promise.h"
 #include "placement/cluster_map.h"
 
@@ -14,8 +13,7 @@ inline constexpr std::size_t kDeclarationBytesMax = 3u << 20;
 
 /// How many shards a keyspace that is partitioned by range may have.
 inline std::uint32_t RangeShardsMax(const placement::ClusterMap& map) {
-  return HasFeature(map.active_version, Feature::kManyRangeShards) ? keyspace::kRangeShardsMax
-                                                                   : keyspace::kShardsMax;
+  return map.active_version >= 11 ? keyspace::kRangeShardsMax : keyspace::kShardsMax;
 }
 
 }  // namespace coterie::node

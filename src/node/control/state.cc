@@ -115,8 +115,7 @@ const Borders& ControlState::borders() const { return published_->borders; }
 
 RangeLimits ControlState::RangeLimitsOf(const std::string& keyspace) const {
   const auto found = published_->range_limits.find(keyspace);
-  return found == published_->range_limits.end() ? DefaultRangeLimits(map_->active_version)
-                                                 : found->second;
+  return found == published_->range_limits.end() ? RangeLimits() : found->second;
 }
 
 }  // namespace coterie::node

@@ -17,12 +17,8 @@ class UserStore {
   virtual access::UsersPtr users() const = 0;
   /// The cluster map of the same moment; null: there are no keyspaces.
   virtual placement::ClusterMapPtr map() const { return nullptr; }
-  /// Whether all nodes store access::SqlRole and Users::databases.
-  virtual bool stores_sql_roles() const = 0;
   /// Whether the cluster's active version has Feature::kWidenedRights.
   virtual bool stores_widened_rights() const = 0;
-  /// Whether the cluster's active version has Feature::kLogins.
-  virtual bool stores_logins() const = 0;
   /// Notified after every change of them, and of the cluster map.
   virtual runtime::Notification& changed() = 0;
   /// Answers once users() has every change that was made anywhere before this call. Errors:
@@ -35,9 +31,8 @@ class UserStore {
     co_return Duration::zero();
   }
   /// Puts `next`, made of the users of the revision that it still names, in their place; answers
-  /// once users() has it. Errors: kStaleEpoch: they were changed meanwhile; kUnimplemented: not
-  /// every node knows of users yet; kInvalidArgument: it enables authentication while a node is
-  /// unreachable; and those of Replica::Propose.
+  /// once users() has it. Errors: kStaleEpoch: they were changed meanwhile; kInvalidArgument: it
+  /// enables authentication while a node is unreachable; and those of Replica::Propose.
   virtual runtime::Task<Status> ReplaceUsers(access::UsersPtr next, Instant deadline) = 0;
 };
 

@@ -1,7 +1,5 @@
 #pragma once
 
-#include <cstdint>
-
 // A hold keeps the active format version from rising by itself, so that nodes can go back to the
 // previous release. It ends once a higher version is active. It is an ordinary cluster setting,
 // because the previous release stores and replicates settings that it does not know.
@@ -9,7 +7,5 @@
 namespace coterie::node {
 
 inline constexpr char kHeldVersionSetting[] = "held_version";
-/// Nodes do not restrict their own files to what releases before this version can read.
-inline constexpr std::uint32_t kOldestHeldVersion = 10;
 
 }  // namespace coterie::node

@@ -26,7 +26,7 @@ using NodeInfos = std::vector<const NodeInfo*>;
 
 RankedVoter RankVoter(const ClusterMap& map, const NodeInfos& voters, const NodeInfo& node,
                       NodeId without) {
-  const bool by_rack = HasFeature(map.active_version, Feature::kSpreadAllData);
+  const bool by_rack = map.active_version >= 12;
   std::size_t in_data_center = 0;
   std::size_t in_rack = 0;
   for (const NodeInfo* const voter : voters) {
@@ -86,13 +86,11 @@ std::size_t NodesMax(const ClusterMap& map) {
 }
 
 bool HasOutgrownSmall(const ClusterMap& map) {
-  const bool early = HasFeature(map.active_version, Feature::kEarlyMapTree);
+  const bool early = map.active_version >= 12;
   return map.nodes.size() > (early ? kSmallClusterNodesMax : kNodesMax);
 }
 
-bool SpreadsVoters(const ClusterMap& map) {
-  return map.large || HasFeature(map.active_version, Feature::kSpreadAllData);
-}
+bool SpreadsVoters(const ClusterMap& map) { return map.large || map.active_version >= 12; }
 
 void PlaceVoters(ClusterMap& map) {
   placement::Keyspace& main = map.keyspaces.find(kMainKeyspace)->second;

@@ -112,7 +112,6 @@ TEST_F(VotersTest, VotersSpreadOverRacksAndLeaveDeadNodes) {
   EXPECT_EQ(voters(), (std::set<std::uint64_t>{1, 2, 3, 4, 8, 9, 10}));
   control::Command mark;
   mark.set_mark_node_dead(9);
-  EXPECT_FALSE(Understands(mark, 11).has_value());
   ASSERT_TRUE(ApplyControl(data_, mark).changed);
   EXPECT_EQ(voters(), (std::set<std::uint64_t>{1, 2, 3, 4, 8, 10, 11}));
 }

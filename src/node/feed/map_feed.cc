@@ -6,7 +6,6 @@
 #include <cstddef>
 #include <utility>
 
-#include "base/feature.h"
 #include "consensus/raft/configuration.h"
 #include "placement/map_tree.h"
 
@@ -46,7 +45,7 @@ MapFeed::MapFeed(RaftGroups& groups, std::unique_ptr<MapFollower> follower)
 
 void MapFeed::Start() {
   follower_->Start();
-  if (HasFeature(host_.config.version, Feature::kLargeClusters)) scope_.Spawn(EraseLoop());
+  scope_.Spawn(EraseLoop());
 }
 
 Task<Result<std::string>> MapFeed::OnCall(NodeId from, std::string body, Instant deadline) {
@@ -97,7 +96,8 @@ Task<Result<std::string>> MapFeed::OnProposal(std::string command, Instant deadl
 
 // The map changes before the groups do, so only their committed configurations can tell.
 Task<Result<std::string>> MapFeed::OnIsRemoved(NodeId node, Instant deadline) {
-  if (follower_->active() || !groups_.ServesMain()) co_return Fail(ErrorCode::kNotReplica);
+  if (follower_->active() || groups_.kv(kMainShard) == nullptr)
+    co_return Fail(ErrorCode::kNotReplica);
   for (RaftReplica* const replica : ReplicasOf(groups_)) {
     COT_CO_TRY(co_await replica->ReadBarrier(deadline));
     if (!replica->ConfigurationSettled() ||

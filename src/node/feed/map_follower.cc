@@ -9,7 +9,6 @@
 #include <utility>
 #include <vector>
 
-#include "base/feature.h"
 #include "consensus/raft/configuration.h"
 #include "node/control/delta.h"
 #include "node/feed/mutants.h"
@@ -107,7 +106,6 @@ Task<Status> MapFollower::Store(DataPtr data) {
 }
 
 void MapFollower::Start() {
-  if (!HasFeature(host_.config.version, Feature::kLargeClusters)) return;
   scope_.Spawn(Relay(&groups_.control_state().changed()));
   scope_.Spawn(Relay(&groups_.control().replica().leadership_changed()));
   scope_.Spawn(PollLoop());

@@ -23,27 +23,10 @@ class Credentials;
 namespace coterie::node {
 
 /// The newest version of commands, formats and messages that this program knows; a cluster's active
-/// version is at most this.
-///   1  the first
-///   2  nodes say of themselves where they are, by id; 7 voters, 100 nodes; raised versions
-///   3  the raft groups of a node share an engine; those found in directories move there; groups
-///      in which nothing happens quiesce; forwarded commands name what their connection has seen
-///   4  nodes say where their doors are, whichever they have (node/control/codec.h); entries of
-///      raft logs go to followers as the bytes that the log has on disk
-///   5  keyspaces whose leaders are appointed (`primary`)
-///   6  users, roles and grants; keyspaces partitioned by range; backups that bring a kv keyspace
-///      back as it was (model/kv/import.h)
-///   7  keyspaces of streams; longer transactions over ranges
-///   8  users' own types and functions in SQL; backups that bring streams and events back
-///      (model/streams/import.h, model/events/import.h)
-///   9  minitransactions in keyspaces whose leaders are appointed; queues that begin anew, and
-///      Kafka's share groups
-///  10  records and commands that fix wrong results of version 9 (see CHANGELOG.md)
-///  11  see base/feature.h; it is released (b8ffa85e)
-///  12  see base/feature.h; it is released (cecd50e2)
-///  13  see base/feature.h; new features belong here
+/// version is at most this. See base/feature.h.
 inline constexpr std::uint32_t kNewestVersion = 13;
 static_assert(HasAllFeatures(kNewestVersion), "A feature needs a version above kNewestVersion.");
+static_assert(kNewestVersion <= kPreviousVersion + 1, "Only one version is unreleased.");
 
 inline constexpr std::uint32_t kReactorsMax = 64;
 
@@ -103,7 +86,7 @@ struct NodeConfig {
   std::string data_center;     ///< of this node; "": the default one
   /// Made beside `main` when the cluster is new.
   std::vector<keyspace::Promise> default_keyspaces;
-  /// What this node knows; below kNewestVersion it stands for an earlier program, in tests.
+  /// What this node knows. In tests, kPreviousVersion stands for the previous release.
   std::uint32_t version = kNewestVersion;
   std::uint64_t hold_version = 0;  ///< see node/control/version_hold.h; 0: none
   std::uint64_t knob_seed = 0;     ///< see base/knob.h

@@ -4,8 +4,6 @@
 
 #include <algorithm>
 
-#include "base/feature.h"
-#include "keyspace/traits.h"
 #include "node/host/config.h"
 #include "runtime/connections.h"
 #include "storage/temporary_files.h"
@@ -34,20 +32,6 @@ DescriptorShares SharesOf(std::size_t max) {
           .transfers = std::clamp(max / 8, kTransferDescriptorsMin, kTransferDescriptorsMax),
           .temporary_files = storage::TemporaryFileSlot::ShareOf(max),
           .accepted_peers = std::clamp(max / 8, kAcceptedMin, kAcceptedMax)};
-}
-
-std::size_t EnginesOf(const placement::ClusterMap& map, NodeId self) {
-  if (HasFeature(map.active_version, Feature::kSharedEngine)) return 4;
-  std::size_t engines = 3;
-  for (const auto& [name, keyspace] : map.keyspaces) {
-    if (keyspace::TraitsOf(keyspace.promise).agreement != keyspace::Agreement::kLog) continue;
-    for (const placement::Shard& shard : keyspace.shards) {
-      const bool here = std::ranges::any_of(
-          shard.replicas, [self](const placement::ShardReplica& r) { return r.node == self; });
-      if (here) ++engines;
-    }
-  }
-  return engines;
 }
 
 Result<std::size_t> RoomForClients(const DescriptorShares& shares, std::size_t engines,

@@ -22,8 +22,8 @@ struct DescriptorShares {
 DescriptorShares SharesOf(std::size_t max);
 
 /// Engines that a node has open: those of the control keyspace, the cells, the registers and the
-/// raft groups; before version 3, one for each raft keyspace that it has a replica of.
-std::size_t EnginesOf(const placement::ClusterMap& map, NodeId self);
+/// raft groups.
+inline constexpr std::size_t kNodeEngines = 4;
 
 /// How many clients there is room for beside `engines` and `peers`. Error kNoDescriptors, with the
 /// limit that is needed, if it is fewer than kClientsMin.

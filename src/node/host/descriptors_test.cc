@@ -48,22 +48,5 @@ TEST(Descriptors, ALimitThatIsTooLowIsNamed) {
   EXPECT_NE(none.error().message.find("the limit is 256"), std::string::npos);
 }
 
-// Before version 3, an engine for each raft keyspace that has a replica here, beside the three that
-// are always there; then one for all.
-TEST(Descriptors, EnginesAreThoseOfTheMap) {
-  placement::ClusterMap map;
-  EXPECT_EQ(EnginesOf(map, NodeId(1)), 3u);
-  placement::Keyspace raft;
-  raft.promise.replication = keyspace::Replication::kRaft;
-  raft.shards = {{.id = ShardId(1), .epoch = {}, .replicas = {{.node = NodeId(1)}}}};
-  map.keyspaces["main"] = raft;
-  raft.promise.replication = keyspace::Replication::kPaxos;
-  map.keyspaces["lock"] = raft;
-  EXPECT_EQ(EnginesOf(map, NodeId(1)), 4u);
-  EXPECT_EQ(EnginesOf(map, NodeId(2)), 3u);
-  map.active_version = MinVersionOf(Feature::kSharedEngine);
-  EXPECT_EQ(EnginesOf(map, NodeId(1)), 4u);
-}
-
 }  // namespace
 }  // namespace coterie::node

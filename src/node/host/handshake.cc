@@ -65,7 +65,7 @@ Result<peer::Proof> ParseProof(const net::Frame& frame, std::string_view transcr
                      proof.ParseFromString(std::string(frame.body)) && proof.node() != 0 &&
                      (expected == 0 || proof.node() == expected) &&
                      security::IsSignedBy(proof.public_key(), transcript, proof.signature());
-  if (!valid) return Fail(ErrorCode::kUntrusted, "The peer's proof of its key is not valid.");
+  if (!valid) return Fail(ErrorCode::kNodeKeyRefused, "The peer's proof of its key is not valid.");
   return proof;
 }
 
@@ -136,7 +136,7 @@ runtime::Task<Result<std::optional<net::Frame>>> Greet(runtime::World* world, Pe
   if (!greeted) co_return Fail(ErrorCode::kTimedOut, "the handshake with the other node");
   // kRemovedNode is about the other node here, and must not pass for a refusal of this one.
   if (!*greeted && greeted->error().code == ErrorCode::kRemovedNode) {
-    co_return Fail(ErrorCode::kUntrusted, "The peer was removed from the cluster.");
+    co_return Fail(ErrorCode::kNodeKeyRefused, "The peer was removed from the cluster.");
   }
   co_return std::move(*greeted);
 }

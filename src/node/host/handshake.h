@@ -39,7 +39,7 @@ struct Greeting {
 /// connection is ready. Otherwise it returns what the other side has sent in place of a challenge:
 /// a refusal, its response to the probe, or a frame of type 0 for the one byte of
 /// Transport::HandOver. `*stream` may be replaced by one that ends when a later map contradicts the
-/// peer. Errors: kUntrusted, kTimedOut, kMalformed, and those of the stream.
+/// peer. Errors: kNodeKeyRefused, kTimedOut, kMalformed, and those of the stream.
 runtime::Task<Result<std::optional<net::Frame>>> Greet(runtime::World* world, PeerKeys* keys,
                                                        std::unique_ptr<runtime::Stream>* stream,
                                                        Greeting greeting);
@@ -50,8 +50,8 @@ inline bool IsRefusal(const std::optional<net::Frame>& reply) {
 
 /// The acceptor's part, for a connection that began with `hello_body`. Returns the node that the
 /// peer may speak as; 0: it is a guest that has proved nothing. `*stream` may be replaced as by
-/// Greet. The caller limits the time. Errors: kUntrusted, kRemovedNode, kMalformed, and those of
-/// the stream.
+/// Greet. The caller limits the time. Errors: kNodeKeyRefused, kRemovedNode, kMalformed, and those
+/// of the stream.
 runtime::Task<Result<NodeId>> Challenge(PeerKeys* keys, std::unique_ptr<runtime::Stream>* stream,
                                         net::FrameDecoder* decoder, std::string hello_body);
 

@@ -190,7 +190,7 @@ runtime::Task<Result<std::unique_ptr<KnownBirths>>> KnownBirths::Open(runtime::W
 }
 
 runtime::Task<Status> KnownBirths::Learn(NodeId node, std::uint64_t birth) {
-  if (birth == 0) co_return Ok();  // an earlier version's
+  if (birth == 0) co_return Ok();  // it has not said
   // Hundreds of new peers may connect at once, so one write stores all that are waiting.
   if (writing_ && !births_.contains(node)) queued_.emplace(node, birth);
   while (writing_) co_await written_.Wait();

@@ -135,7 +135,8 @@ namespace {
 bool IsFinal(const Error& error) {
   return error.outcome == Outcome::kNotApplied &&
          (error.code == ErrorCode::kWrongCluster || error.code == ErrorCode::kNewerCommand ||
-          error.code == ErrorCode::kInvalidArgument || error.code == ErrorCode::kPermissionDenied);
+          error.code == ErrorCode::kInvalidArgument || error.code == ErrorCode::kPermissionDenied ||
+          error.code == ErrorCode::kOldFormat);
 }
 
 /// "": it has none.
@@ -144,6 +145,33 @@ runtime::Task<Result<std::string>> JoinTokenIn(runtime::Disk* disk, std::string 
   if (!exists) co_return std::string();
   auto token = co_await runtime::ReadFile(*disk, path, kJoinTokenBytesMax);
   co_return token;
+}
+
+runtime::Task<Result<std::string>> SendJoinRequest(runtime::World* world, const NodeConfig* config,
+                                                   runtime::Address to, std::string body) {
+  const Instant deadline = world->Now() + kAnswerPatience;
+  auto asked = co_await runtime::WithDeadline(
+      world->executor(), AskAsGuest(world, to, config, Method::kControl, std::move(body)),
+      deadline);
+  if (!asked) co_return FailUnknown(ErrorCode::kTimedOut);
+  co_return std::move(*asked);
+}
+
+/// An old cluster would admit this node, and then keep a member that it cannot talk to. It tells
+/// its version only by refusing a node that is older. This request has no name, so it is refused
+/// in any case.
+runtime::Task<Status> CheckClusterVersion(runtime::World* world, const NodeConfig* config,
+                                          runtime::Address to) {
+  control::AddNode request;
+  request.set_token(1);
+  request.set_version(kPreviousVersion - 1);
+  const auto answer = co_await SendJoinRequest(world, config, to, request.SerializeAsString());
+  if (answer) co_return Fail(ErrorCode::kMalformed, "join reply");
+  if (answer.error().code == ErrorCode::kNewerCommand) co_return Ok();
+  if (answer.error().code != ErrorCode::kInvalidArgument) co_return std::unexpected(answer.error());
+  co_return Fail(
+      ErrorCode::kOldFormat,
+      fmt::format("A node can join only once format version {} is active.", kPreviousVersion));
 }
 
 }  // namespace
@@ -165,21 +193,16 @@ runtime::Task<Result<Joined>> JoinCluster(runtime::World* world, const NodeConfi
   resilience::Backoff backoff(resilience::kPeerRetry);
   for (std::size_t i = 0;; ++i) {
     const runtime::Address to = config->join[i % config->join.size()];
-    const Instant deadline = world->Now() + kAnswerPatience;
-    auto asked = co_await runtime::WithDeadline(
-        world->executor(), AskAsGuest(world, to, config, Method::kControl, body), deadline);
-    const auto answer =
-        asked ? std::move(*asked) : Result<std::string>(FailUnknown(ErrorCode::kTimedOut));
+    const Status current = co_await CheckClusterVersion(world, config, to);
+    Result<std::string> answer = current.transform([] { return std::string(); });
+    if (current) answer = co_await SendJoinRequest(world, config, to, body);
     if (answer) {
       control::JoinReply reply;
       if (!reply.ParseFromString(*answer)) co_return Fail(ErrorCode::kMalformed, "join reply");
       auto map = FromProto(reply.map());
       if (!map || reply.node() == 0) co_return Fail(ErrorCode::kMalformed, "join reply");
-      // An earlier version's cluster goes by its name.
-      const std::uint64_t cluster_id =
-          reply.cluster_id() != 0 ? reply.cluster_id() : NameIdOf(config->cluster);
       if (!request.join_token().empty()) (void)co_await world->disk().Remove(token_path);
-      co_return Joined{NodeId(reply.node()), cluster_id, std::move(*map), reply.vouchers()};
+      co_return Joined{NodeId(reply.node()), reply.cluster_id(), std::move(*map), reply.vouchers()};
     }
     if (IsFinal(answer.error())) co_return std::unexpected(answer.error());
     world->log().Warn("node", "{} does not take this node in yet: {}", ToText(to),

@@ -14,8 +14,7 @@ namespace coterie::node {
 
 class PeerKeys;
 
-/// A joining node sends its data center as the address of a listener with this name. A node before
-/// version 10 would copy an unknown field into the log, where it stops the other old nodes.
+/// A joining node sends its data center as the address of a listener with this name.
 inline constexpr char kJoinDataCenterEntry[] = "data_center";
 /// In the same way, a joining node says that it has an encryption key.
 inline constexpr char kJoinEncryptsEntry[] = "encrypts";
@@ -50,14 +49,14 @@ struct Joined {
 /// Asks the nodes at `config.join`, one after the other and again, until one of them has taken this
 /// machine into the cluster. The same data directory is always given the same id, also when a crash
 /// cuts the conversation short. Errors: kWrongCluster, kPermissionDenied (its join token),
-/// kInvalidArgument (the name or address is another node's, or the cluster is full), kIo,
-/// kDiskFull.
+/// kInvalidArgument (the name or address is another node's, or the cluster is full), kOldFormat,
+/// kIo, kDiskFull.
 runtime::Task<Result<Joined>> JoinCluster(runtime::World* world, const NodeConfig* config,
                                           std::string public_key);
 
 /// The one question of a machine that is no node yet, to the node at `to` of the cluster that
 /// `config` names. Errors: as security::Connect; kConnectionClosed, kMalformed, and what was
-/// answered. With `keys` it is a node, and both sides prove which; then also error kUntrusted.
+/// answered. With `keys` it is a node, and both sides prove which; then also kNodeKeyRefused.
 runtime::Task<Result<std::string>> AskAsGuest(runtime::World* world, runtime::Address to,
                                               const NodeConfig* config, Method method,
                                               std::string body, PeerKeys* keys = nullptr);

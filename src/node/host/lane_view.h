@@ -36,14 +36,8 @@ class LaneControl final : public Control, public UserStore {
   }
   runtime::Task<Status> Newest(Instant deadline) override;
   access::UsersPtr users() const override { return state_.users(); }
-  bool stores_sql_roles() const override {
-    return HasFeature(state_.map()->active_version, Feature::kSqlOwnership);
-  }
   bool stores_widened_rights() const override {
     return HasFeature(state_.map()->active_version, Feature::kWidenedRights);
-  }
-  bool stores_logins() const override {
-    return HasFeature(state_.map()->active_version, Feature::kLogins);
   }
   runtime::Task<Status> ReplaceUsers(access::UsersPtr next, Instant deadline) override;
   runtime::Task<Status> ProposeCommand(std::string command, Instant deadline) override;

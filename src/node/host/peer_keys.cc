@@ -201,7 +201,7 @@ Status PeerKeys::Check(const peer::Proof& claim) const {
     for (const auto& [id, info] : map_->nodes) {
       if (info.public_key.empty()) return Ok();
     }
-    return Fail(ErrorCode::kUntrusted, "The peer has not proved that it is a node.");
+    return Fail(ErrorCode::kNodeKeyRefused, "The peer has not proved that it is a node.");
   }
   if (const std::string* const key = KeyOf(node)) {
     if (key->empty() || *key == claim.public_key()) return Ok();
@@ -212,10 +212,8 @@ Status PeerKeys::Check(const peer::Proof& claim) const {
   } else if (IsVouchedFor(claim)) {
     return Ok();
   }
-  return Fail(ErrorCode::kUntrusted,
-              fmt::format("The peer has not proved that it has the key of node {}. If it is "
-                          "that node, its file node-key was lost: replace the node.",
-                          node.value));
+  return Fail(ErrorCode::kNodeKeyRefused,
+              fmt::format("The peer has not proved that it has the key of node {}.", node.value));
 }
 
 // A node that was down may have to get its next map from one that has joined since. The first

@@ -59,7 +59,7 @@ class PeerKeys {
 
   /// Whether the holder of the claim's key may speak as its node. It ignores the signature. A claim
   /// without a key stands for a peer that has proved nothing, and one without a node for any
-  /// member. Errors: kUntrusted, kRemovedNode.
+  /// member. Errors: kNodeKeyRefused, kRemovedNode.
   Status Check(const peer::Proof& claim) const;
   /// Whether the map has this key for this node. If not, a later map may contradict Check.
   bool IsConfirmed(const peer::Proof& claim) const;

@@ -149,9 +149,9 @@ TEST(PeerKeys, OnlyTheHolderOfAKeySpeaksAsItsNode) {
   const security::SigningKey key = cluster.KeyOf(kThird);
   for (const auto type : {FrameType::kHello, FrameType::kBulkHello, FrameType::kReactorHello}) {
     for (const NodeId id : {kSecond, NodeId(4)}) {
-      EXPECT_EQ(cluster.Refusal(kThird, {.id = id, .type = type}), ErrorCode::kUntrusted);
+      EXPECT_EQ(cluster.Refusal(kThird, {.id = id, .type = type}), ErrorCode::kNodeKeyRefused);
       EXPECT_EQ(cluster.Refusal(kThird, {.id = id, .key = key, .type = type}),
-                ErrorCode::kUntrusted);
+                ErrorCode::kNodeKeyRefused);
     }
     EXPECT_EQ(cluster.Refusal(kThird, {.id = kThird, .key = key, .type = type}), std::nullopt);
   }
@@ -169,14 +169,15 @@ TEST(PeerKeys, ARemovedNodeCannotSpeakOrVouch) {
     return Claimant{
         .id = unknown, .key = key, .vouchers = keys.VouchFor(unknown, key.public_key())};
   };
-  EXPECT_EQ(cluster.Refusal(kThird, vouched_by(kSecond, NewKey())), ErrorCode::kUntrusted);
+  EXPECT_EQ(cluster.Refusal(kThird, vouched_by(kSecond, NewKey())), ErrorCode::kNodeKeyRefused);
   const Claimant vouched = vouched_by(removed, removed_key);
   EXPECT_EQ(cluster.Refusal(kThird, vouched), std::nullopt);
 
   cluster.Drain(removed, kFirst);
-  EXPECT_EQ(cluster.Refusal(kThird, vouched), ErrorCode::kUntrusted);
+  EXPECT_EQ(cluster.Refusal(kThird, vouched), ErrorCode::kNodeKeyRefused);
   EXPECT_EQ(cluster.Refusal(kThird, {.id = removed, .key = removed_key}), ErrorCode::kRemovedNode);
-  EXPECT_EQ(cluster.Refusal(kThird, {.id = kSecond, .key = removed_key}), ErrorCode::kUntrusted);
+  EXPECT_EQ(cluster.Refusal(kThird, {.id = kSecond, .key = removed_key}),
+            ErrorCode::kNodeKeyRefused);
 }
 
 TEST(PeerKeys, ANodeCatchesUpAfterAllThatItKnewWereReplaced) {
@@ -282,9 +283,9 @@ TEST(PeerKeys, OnlyANodeItselfMayAskToBeRebuilt) {
     });
     return approved ? std::nullopt : std::optional(approved.error().code);
   };
-  EXPECT_EQ(ask({.id = kThird}), ErrorCode::kUntrusted);
-  EXPECT_EQ(ask({.id = kThird, .key = NewKey()}), ErrorCode::kUntrusted);
-  EXPECT_EQ(ask({.id = kSecond, .key = cluster.KeyOf(kSecond)}), ErrorCode::kUntrusted);
+  EXPECT_EQ(ask({.id = kThird}), ErrorCode::kNodeKeyRefused);
+  EXPECT_EQ(ask({.id = kThird, .key = NewKey()}), ErrorCode::kNodeKeyRefused);
+  EXPECT_EQ(ask({.id = kSecond, .key = cluster.KeyOf(kSecond)}), ErrorCode::kNodeKeyRefused);
   EXPECT_EQ(ask({.id = kThird, .key = cluster.KeyOf(kThird)}), std::nullopt);
 }
 
@@ -310,7 +311,7 @@ TEST(PeerKeys, ANodeWithoutItsControlStoreAdmitsNoClientAndNoFalsePeer) {
   cluster.sim().RunFor(20s);
   EXPECT_EQ(cluster.node(kFirst)->control().map()->version, 0U);
   EXPECT_FALSE(serves);
-  EXPECT_EQ(cluster.Refusal(kFirst, {.id = kSecond}), ErrorCode::kUntrusted);
+  EXPECT_EQ(cluster.Refusal(kFirst, {.id = kSecond}), ErrorCode::kNodeKeyRefused);
 
   cluster.Start(kSecond);
   cluster.Start(kThird);
@@ -334,7 +335,7 @@ TEST(PeerKeys, DamagedCopiesOfKeysStopNoNode) {
   cluster.Kill(kFirst);
   cluster.Start(kFirst);
   ASSERT_TRUE(cluster.RunUntil([&] { return cluster.node(kFirst) != nullptr; }));
-  EXPECT_EQ(cluster.Refusal(kSecond, {.id = kThird}), ErrorCode::kUntrusted);
+  EXPECT_EQ(cluster.Refusal(kSecond, {.id = kThird}), ErrorCode::kNodeKeyRefused);
   EXPECT_TRUE(cluster.ReadBarrier(kFirst));
 }
 
@@ -348,7 +349,7 @@ TEST(PeerKeys, ANodeAnnouncesItsKeyAlthoughItsAddressIsTaken) {
     return node.operators().FinalizeUpgrade(node.world().Now() + 5s);
   }));
   cluster.sim().RunFor(5s);
-  EXPECT_EQ(cluster.Refusal(kSecond, {.id = kThird}), ErrorCode::kUntrusted);
+  EXPECT_EQ(cluster.Refusal(kSecond, {.id = kThird}), ErrorCode::kNodeKeyRefused);
 }
 
 // A node that repeats its join gets its voucher from any member, even from a newer one.

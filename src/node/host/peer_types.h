@@ -21,15 +21,14 @@ enum class FrameType : std::uint16_t {
   kRefusal = 11,       ///< why a connection is not taken, and its end
   kPbft = 12,          ///< a shard, then a message of consensus/pbft
   kBulkHello = 13,     ///< the first frame of a bulk connection: a Hello
-  kReactorHello = 14,  ///< the first frame from a reactor other than the first; since version 10
+  kReactorHello = 14,  ///< the first frame from a reactor other than the first
   kSiteLeaders = 17,   ///< replication/multi_leader/wire.h
-  kGoodbye = 24,       ///< ends an idle connection, which is no loss; since version 11
+  kGoodbye = 24,       ///< ends an idle connection, which is no loss
   kChallenge = 25,     ///< the nonce of the node that accepts (handshake.h); since version 13
   kProof = 26,         ///< a peer::Proof; since version 13
 };
 
-/// A reply up to this size fits into a frame. Only Method::kRedisCommand may have larger ones,
-/// which need Feature::kReplyParts.
+/// A reply up to this size fits into a frame. Only Method::kRedisCommand may have larger ones.
 inline constexpr std::size_t kWholeReplyBytesMax = std::size_t{63} << 20;
 
 /// Every RPC between nodes. Numbers never change. IsShardMethod has a case for each, so a number
@@ -46,7 +45,7 @@ enum class Method : std::uint32_t {
   kRedisCommand = 9,  ///< a command passed to a node that can run it
   kPaxosKeys = 10,
   kPaxosRecall = 11,        ///< what another acceptor has, asked by one that may have forgotten
-  kPaxosPurge = 12,         ///< checks or removes the registers of deleted keys; since version 12
+  kPaxosPurge = 12,         ///< checks or removes the registers of deleted keys
   kLeaseCounts = 16,        ///< how long the leader lets leases live
   kSubscribers = 20,        ///< PUBLISH and PUBSUB: how many there are on the other node
   kFounding = 24,           ///< a machine with a new data directory asks whether it may begin
@@ -55,33 +54,33 @@ enum class Method : std::uint32_t {
   kRange = 32,              ///< a transaction's request to the leader of a range shard
   kPbft = 36,               ///< the keys and the state of a replica (node/pbft/wire.h)
   kStream = 40,             ///< a streams::Request
-  kStreamLag = 41,          ///< StreamReplica::Lagging, as varints; since version 10
-  kStreamHandOver = 42,     ///< StreamReplica::HandOver to a node, as a varint; since version 10
+  kStreamLag = 41,          ///< StreamReplica::Lagging, as varints
+  kStreamHandOver = 42,     ///< StreamReplica::HandOver to a node, as a varint
   kEvents = 48,             ///< an events::Request
   kRangeChanges = 52,       ///< a feed::Wanted, to any replica of a range shard
   kFeedPage = 53,           ///< a feed::Ask, to a node that has a replica of the keyspace
   kCellChanges = 54,        ///< a leaderless::ChangesRequest, to any replica
   kNotify = 56,             ///< SQL's NOTIFY
-  kStatistics = 57,         ///< an SQL table has new statistics; since version 11
-  kCatalogLease = 58,       ///< revokes the leases on an SQL catalog; since version 11
-  kSqlActivity = 59,        ///< an activity::Request about a node's SQL sessions; since version 11
+  kStatistics = 57,         ///< an SQL table has new statistics
+  kCatalogLease = 58,       ///< revokes the leases on an SQL catalog
+  kSqlActivity = 59,        ///< an activity::Request about a node's SQL sessions
   kQuotaUse = 60,           ///< what a node's replicas hold of a keyspace
-  kLogEntries = 62,         ///< archived entries for a replica that catches up; since version 10
-  kBulkSnapshotChunk = 63,  ///< kSnapshotChunk on a bulk connection; since version 10
-  kTables = 64,             ///< a TableCall, to any replica; since version 10
-  kChunks = 65,             ///< fragments of files, by Transport::OpenStream; since version 10
-  kTableLocks = 68,         ///< a table_locks::Update; since version 12
-  kRelay = 69,              ///< an effects::Wake; since version 12
-  kMesh = 70,               ///< a mesh::PeerRequest; since version 10
-  kCompareReplica = 76,     ///< hashes a slice of a replica, or stops it; since version 12
-  kRebuild = 77,            ///< whether a damaged node may be rebuilt; since version 12
-  kMapFeed = 90,            ///< a map_feed::Request; since version 11
-  kEtcdCalls = 91,          ///< a map follower's etcd calls, by Transport::OpenStream; version 11
-  kCatalogVersion = 92,     ///< a tree::VersionPoll about the stream catalog; since version 11
-  kMeshVersion = 93,        ///< a tree::VersionPoll about the service registry; since version 11
-  kPrimaryLeases = 94,      ///< a tree::LeaseRequests, for the control leader; since version 11
-  kLoadReport = 96,         ///< a load::Reports, for the control leader; since version 11
-  kReplyPart = 97,          ///< a part of the reply to the receiver's call; since version 12
+  kLogEntries = 62,         ///< archived entries for a replica that catches up
+  kBulkSnapshotChunk = 63,  ///< kSnapshotChunk on a bulk connection
+  kTables = 64,             ///< a TableCall, to any replica
+  kChunks = 65,             ///< fragments of files, by Transport::OpenStream
+  kTableLocks = 68,         ///< a table_locks::Update
+  kRelay = 69,              ///< an effects::Wake
+  kMesh = 70,               ///< a mesh::PeerRequest
+  kCompareReplica = 76,     ///< hashes a slice of a replica, or stops it
+  kRebuild = 77,            ///< whether a damaged node may be rebuilt
+  kMapFeed = 90,            ///< a map_feed::Request
+  kEtcdCalls = 91,          ///< a map follower's etcd calls, by Transport::OpenStream
+  kCatalogVersion = 92,     ///< a tree::VersionPoll about the stream catalog
+  kMeshVersion = 93,        ///< a tree::VersionPoll about the service registry
+  kPrimaryLeases = 94,      ///< a tree::LeaseRequests, for the control leader
+  kLoadReport = 96,         ///< a load::Reports, for the control leader
+  kReplyPart = 97,          ///< a part of the reply to the receiver's call
   kCatchUpControl = 98,     ///< responds once the receiver has the newest map and users
 };
 

@@ -22,7 +22,7 @@ EngineThreads EngineThreadsFor(std::size_t reactors, std::size_t processors) {
 std::uint32_t AutomaticReactors(std::size_t processors, std::size_t memory,
                                 std::size_t descriptors) {
   const auto clients_with = [descriptors](std::size_t reactors) {
-    const std::size_t engines = EnginesOf({}, NodeId()) + EnginesOfReactors(reactors);
+    const std::size_t engines = kNodeEngines + EnginesOfReactors(reactors);
     return RoomForClients(SharesOf(descriptors), engines, /*peers=*/0).value_or(0);
   };
   std::size_t reactors =

@@ -8,7 +8,6 @@
 #include <utility>
 #include <vector>
 
-#include "base/feature.h"
 #include "keyspace/redis_database.h"
 #include "keyspace/sites.h"
 #include "keyspace/tables.h"
@@ -87,10 +86,8 @@ bool ShardTable::AssignRegisters(const ControlData& data, ShardId shard, std::si
   // After a split, all registers are still with the initial shard.
   if (table_registers_.contains(shard) || placement::OriginOf(*data.map.FindShard(shard)) != shard)
     return false;
-  const bool spreads = HasFeature(data.map.active_version, Feature::kTableRegisterReactors);
-  table_registers_[shard] =
-      Entry{.reactor = spreads ? shard.value % reactors : 0, .provisional = !spreads};
-  return spreads;
+  table_registers_[shard] = Entry{.reactor = shard.value % reactors};
+  return true;
 }
 
 bool ShardTable::Assign(const ControlData& data, ShardId shard, NodeId self, std::size_t reactors) {
@@ -127,7 +124,6 @@ bool ShardTable::Assign(const ControlData& data, ShardId shard, NodeId self, std
 bool ShardTable::Follow(const ControlData& data, NodeId self, std::size_t reactors,
                         const ControlData* followed) {
   const placement::ClusterMap& map = data.map;
-  if (!HasFeature(map.active_version, Feature::kShardTable)) reactors = 1;
   std::vector<ShardId> shards;
   if (followed != nullptr && !ChangesWhichHaveEntries(followed->map, map)) {
     shards = placement::ChangedShards(followed->map, map);
@@ -167,7 +163,6 @@ std::string ShardTable::Encode() const {
     fmt::format_to(std::back_inserter(text), "{} {}\n", shard.value, entry.reactor);
   }
   for (const auto& [shard, entry] : table_registers_) {
-    if (entry.provisional) continue;
     fmt::format_to(std::back_inserter(text), "{}{} {}\n", kRegistersMark, shard.value,
                    entry.reactor);
   }

@@ -4,7 +4,6 @@
 
 #include <utility>
 
-#include "base/feature.h"
 #include "base/random.h"
 #include "keyspace/redis_database.h"
 #include "keyspace/tables.h"
@@ -18,7 +17,6 @@ constexpr NodeId kSelf(1);
 /// A map with the key-value shard 1, and the range shards 2 to 5.
 ControlData FourRanges() {
   ControlData data;
-  data.map.active_version = MinVersionOf(Feature::kShardTable);
   data.map.keyspaces["main"].shards.push_back({.id = ShardId(1)});
   placement::Keyspace& bank = data.map.keyspaces["bank"];
   bank.promise.partition = keyspace::Partition::kRange;
@@ -96,7 +94,6 @@ std::vector<std::size_t> ReactorsOfRegisters(const ShardTable& table) {
 
 TEST(ShardTable, SpreadsTheRegistersOfNewTablesAndStoresThem) {
   ControlData data = FourRanges();
-  data.map.active_version = MinVersionOf(Feature::kTableRegisterReactors);
   data.map.keyspaces["bank"].promise = keyspace::TablesPromise("bank", 1, {});
   ShardTable table;
   EXPECT_TRUE(table.Follow(data, kSelf, 3));
@@ -108,26 +105,6 @@ TEST(ShardTable, SpreadsTheRegistersOfNewTablesAndStoresThem) {
   data.map.keyspaces.erase("bank");
   table.Follow(data, kSelf, 3);
   EXPECT_EQ(table.Encode(), ShardTable().Encode());
-}
-
-TEST(ShardTable, LeavesTheRegistersOfOlderTablesOnTheFirstReactor) {
-  ControlData data = FourRanges();
-  data.map.active_version = MinVersionOf(Feature::kTableRegisterReactors) - 1;
-  data.map.keyspaces["bank"].promise = keyspace::TablesPromise("bank", 1, {});
-  ShardTable table;
-  EXPECT_FALSE(table.Follow(data, kSelf, 3));
-  EXPECT_EQ(table.Encode(), ShardTable().Encode()) << "the previous release could not read it";
-  ++data.map.active_version;
-  table.Follow(data, kSelf, 3);
-  EXPECT_EQ(ReactorsOfRegisters(table), std::vector<std::size_t>(4, 0));
-}
-
-TEST(ShardTable, UsesOneReactorWhileAnOlderReleaseMayReturn) {
-  ControlData data = FourRanges();
-  data.map.active_version = MinVersionOf(Feature::kShardTable) - 1;
-  ShardTable table;
-  table.Follow(data, kSelf, 4);
-  EXPECT_EQ(table.ReactorsNeeded(), 1U);
 }
 
 TEST(ShardTable, KeepsItsEntriesWhenTheNumberOfReactorsChanges) {

@@ -18,6 +18,10 @@ namespace {
 constexpr Duration kConnectTimeout = 1s;
 // After so many failures in a row, other addresses than the known ones are tried too.
 constexpr std::size_t kFailuresBeforeGuessing = 5;
+
+bool IsDistrust(const Error& error) {
+  return error.code == ErrorCode::kUntrusted || error.code == ErrorCode::kNodeKeyRefused;
+}
 }  // namespace
 
 Transport::Transport(runtime::World& world, NodeId self, std::uint64_t cluster_id,
@@ -157,7 +161,7 @@ runtime::Task<Transport::Peer::Attempt> Transport::Peer::Connect(Transport* owne
   }
   Greeting greeting{.hello = options.hello};
   const auto reply = co_await Greet(world, options.keys, &*opened, std::move(greeting));
-  refused = !reply && reply.error().code == ErrorCode::kUntrusted;
+  refused = !reply && IsDistrust(reply.error());
   if (!reply) {
     owner->NoteUnconnected(*this, reply.error());
   } else if (IsRefusal(*reply)) {
@@ -258,7 +262,7 @@ security::Credentials* Transport::CredentialsFor(const Peer& peer) const {
 
 void Transport::NoteUnconnected(Peer& peer, const Error& why) {
   peer.takes_tls = false;  // it may have gone back
-  if (why.code != ErrorCode::kUntrusted || why.message == peer.distrust) return;
+  if (!IsDistrust(why) || why.message == peer.distrust) return;
   peer.distrust = why.message;
   world_.log().Warn("node", "no connection to node {}: {}", peer.member.id.value, Describe(why));
 }
@@ -268,7 +272,7 @@ runtime::Task<void> Transport::ReadUntilClosed(Peer* peer) {
   char bytes[256];
   for (;;) {
     auto read = co_await peer->stream->Read(bytes);
-    if (!read && read.error().code == ErrorCode::kUntrusted) {
+    if (!read && IsDistrust(read.error())) {
       NoteUnconnected(*peer, read.error());
       peer->refused = true;  // it has said so before it heard anything
     }

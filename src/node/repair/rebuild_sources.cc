@@ -6,7 +6,6 @@
 #include <string_view>
 #include <vector>
 
-#include "base/feature.h"
 #include "keyspace/traits.h"
 #include "node/control/apply.h"
 #include "placement/confinement.h"
@@ -53,9 +52,6 @@ std::string_view ObstacleToRebuild(const keyspace::Traits& kind, const placement
 
 Result<std::set<NodeId>> SourcesOfRebuild(const placement::ClusterMap& map, NodeId node,
                                           const Stores& stores) {
-  if (!HasFeature(map.active_version, Feature::kRebuilds)) {
-    return Fail(ErrorCode::kTooFewReplicas, "format version 12 is not active");
-  }
   if (!map.nodes.contains(node)) return Fail(ErrorCode::kTooFewReplicas, "the node was removed");
   std::set<NodeId> sources;
   for (const auto& [name, held] : map.keyspaces) {

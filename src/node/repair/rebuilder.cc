@@ -184,7 +184,7 @@ Task<Result<std::string>> Rebuilder::OnAskedToApprove(NodeId from, std::string b
   const auto member = map->nodes.find(node);
   const bool keyless = member != map->nodes.end() && member->second.public_key.empty();
   if (from != node && !keyless) {
-    co_return Fail(ErrorCode::kUntrusted, "Only a node itself may ask to be rebuilt.");
+    co_return Fail(ErrorCode::kNodeKeyRefused, "Only a node itself may ask to be rebuilt.");
   }
   const Stores damaged(stores.begin(), stores.end());
   COT_CO_TRY(co_await Approve(node, damaged, deadline));

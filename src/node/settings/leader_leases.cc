@@ -2,7 +2,6 @@
 
 #include <fmt/format.h>
 
-#include "base/feature.h"
 #include "keyspace/traits.h"
 #include "node/settings/setting_text.h"
 
@@ -13,8 +12,7 @@ bool WantsLeaderLeases(const Policy& policy, const std::string& keyspace) {
   return found != policy.settings.end() && found->second == "yes";
 }
 
-Result<std::string> CheckedLeaderLeases(const placement::ClusterMap& map,
-                                        const keyspace::Promise& promise, std::string_view value) {
+Result<std::string> CheckedLeaderLeases(const keyspace::Promise& promise, std::string_view value) {
   const keyspace::Traits& traits = keyspace::TraitsOf(promise);
   if (traits.agreement != keyspace::Agreement::kLog || traits.appointed) {
     return Fail(
@@ -26,9 +24,6 @@ Result<std::string> CheckedLeaderLeases(const placement::ClusterMap& map,
   if (!enabled) {
     return Fail(ErrorCode::kInvalidConfig,
                 fmt::format("leader_leases = '{}': it must be yes or no.", value));
-  }
-  if (*enabled && !HasFeature(map.active_version, Feature::kLeaderLeases)) {
-    return Fail(ErrorCode::kUnimplemented, "Upgrade all nodes before you enable leader_leases.");
   }
   return std::string(*enabled ? "yes" : "no");
 }

@@ -20,7 +20,6 @@ bool WantsLeaderLeases(const Policy& policy, const std::string& keyspace);
 
 /// The stored form of `value`; "" is the default. Errors: kInvalidConfig; kUnimplemented: the
 /// keyspace does not use Raft, or not all nodes are upgraded.
-Result<std::string> CheckedLeaderLeases(const placement::ClusterMap& map,
-                                        const keyspace::Promise& promise, std::string_view value);
+Result<std::string> CheckedLeaderLeases(const keyspace::Promise& promise, std::string_view value);
 
 }  // namespace coterie::node

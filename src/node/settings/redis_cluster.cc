@@ -2,18 +2,15 @@
 
 #include <fmt/format.h>
 
-#include "base/feature.h"
 #include "keyspace/redis_database.h"
 #include "keyspace/traits.h"
 #include "node/settings/setting_text.h"
 
 namespace coterie::node {
 
-RedisClusterMode RedisClusterModeOf(const Policy& policy, const placement::ClusterMap& map,
-                                    const placement::Keyspace& keyspace) {
+RedisClusterMode RedisClusterModeOf(const Policy& policy, const placement::Keyspace& keyspace) {
   using enum RedisClusterMode;
   const keyspace::Promise& promise = keyspace.promise;
-  if (!HasFeature(map.active_version, Feature::kRedisModel)) return kNo;
   if (keyspace::TraitsOf(promise).model != keyspace::Model::kKv) return kNo;
   const auto found = policy.settings.find({promise.name, std::string(kRedisClusterSetting)});
   if (found != policy.settings.end()) {
@@ -25,8 +22,7 @@ RedisClusterMode RedisClusterModeOf(const Policy& policy, const placement::Clust
   return keyspace.shards.size() > 1 && promise.redis_database == 0 ? kYes : kAuto;
 }
 
-Result<std::string> CheckedRedisCluster(const placement::ClusterMap& map,
-                                        const keyspace::Promise& promise, std::string_view value) {
+Result<std::string> CheckedRedisCluster(const keyspace::Promise& promise, std::string_view value) {
   if (value.empty()) return std::string();
   if (keyspace::TraitsOf(promise).model != keyspace::Model::kKv) {
     return Fail(ErrorCode::kUnimplemented,
@@ -40,9 +36,6 @@ Result<std::string> CheckedRedisCluster(const placement::ClusterMap& map,
                 fmt::format("redis_cluster = '{}': it must be yes, no or auto.", value));
   }
   if (enabled && !*enabled) return std::string("no");
-  if (!HasFeature(map.active_version, Feature::kRedisModel)) {
-    return Fail(ErrorCode::kUnimplemented, "Upgrade all nodes before you enable redis_cluster.");
-  }
   return std::string(enabled ? "yes" : "auto");
 }
 

@@ -24,12 +24,10 @@ enum class RedisClusterMode : std::uint8_t {
 
 /// Without a setting it is kNo outside the Redis model, kYes for database 0 with several shards,
 /// and else kAuto. It is always kNo before all nodes are upgraded.
-RedisClusterMode RedisClusterModeOf(const Policy& policy, const placement::ClusterMap& map,
-                                    const placement::Keyspace& keyspace);
+RedisClusterMode RedisClusterModeOf(const Policy& policy, const placement::Keyspace& keyspace);
 
 /// The stored form of `value`; "" is the default. Errors: kInvalidConfig; kUnimplemented: the
 /// keyspace has no leader to redirect to, or not all nodes are upgraded.
-Result<std::string> CheckedRedisCluster(const placement::ClusterMap& map,
-                                        const keyspace::Promise& promise, std::string_view value);
+Result<std::string> CheckedRedisCluster(const keyspace::Promise& promise, std::string_view value);
 
 }  // namespace coterie::node

@@ -194,6 +194,10 @@ class NodeCluster {
       co_return;
     }
     const std::unique_ptr<Node> node = std::move(*started);
+    if (node->has_old_format()) {
+      machine->failure = co_await node->RaiseOldFormat();
+      co_return;
+    }
     NodeRoutes routes(*node);
     node->groups().borders().SetShardClient(routes.shards);
     node->Serve();

@@ -6,7 +6,6 @@
 #include <cstdint>
 #include <string>
 
-#include "base/feature.h"
 #include "base/random.h"
 #include "node/control/apply.h"
 #include "node/control/apply_alter.h"
@@ -14,7 +13,7 @@
 // Commands and states for tests of the control keyspace's deltas and storage.
 namespace coterie::node::testing {
 
-inline constexpr std::uint32_t kDeltaVersion = MinVersionOf(Feature::kMapDeltas);
+inline constexpr std::uint32_t kDeltaVersion = 11;
 
 inline void FillNode(std::uint64_t number, control::Node& node) {
   node.set_name(fmt::format("n{}", number));
