@@ -29,6 +29,7 @@
 #include "server/lanes.h"
 #include "server/map_metrics.h"
 #include "server/migration_table.h"
+#include "server/old_format.h"
 #include "server/reactor_services.h"
 #include "server/trace_exporter.h"
 #include "service/backup/scheduler.h"
@@ -186,6 +187,10 @@ Task<Status> Server::Parts::OpenNode(runtime::World* world, node::NodeConfig con
     if (!identity) COT_CO_TRY(co_await chunks::CheckNoFragments(&world->disk(), directories));
   }
   COT_CO_ASSIGN(node, co_await node::Node::Open(*world, config, std::move(engines)));
+  if (node->has_old_format()) {
+    doors = Doors();  // clients are refused at once, and can turn to another node
+    co_return std::unexpected(co_await RaiseOldFormat(node.get()));
+  }
   const chunks::Owner owner{node->cluster_id(), node->config().id};
   COT_CO_ASSIGN(former_chunk_directories, co_await chunks::ClaimDirectories(
                                               world, config.data_dir, config.chunk_dirs, owner));
@@ -197,7 +202,7 @@ Task<Status> Server::Parts::OpenStorage(runtime::World* world, node::NodeConfig 
                                         storage::EngineFactory engines) {
   COT_CO_ASSIGN(at_rest, co_await OpenEncryption(world, &config));
   const Status opened = co_await OpenNode(world, config, std::move(engines));
-  if (!opened && !at_rest) {
+  if (!opened && !at_rest && !node) {
     co_return std::unexpected(
         co_await encryption::BlameMissingKey(&world->disk(), config.data_dir, opened.error()));
   }
@@ -210,8 +215,7 @@ Task<Result<std::unique_ptr<Server>>> Server::Start(runtime::World& world, node:
                                                     runtime::NewGround grounds) {
   auto parts = std::make_unique<Parts>();
   const node::DescriptorShares shares = node::SharesOf(world.DescriptorsMax());
-  const std::size_t engines_max =
-      node::EnginesOf({}, config.id) + node::EnginesOfReactors(config.reactors);
+  const std::size_t engines_max = node::kNodeEngines + node::EnginesOfReactors(config.reactors);
   COT_CO_TRY(node::RoomForClients(shares, engines_max, config.members.size()));
   COT_CO_TRY(co_await parts->LoadCredentials(&world, &config));
   world.memory().pool()->SetLimit(node::RequestMemoryOf(config));
@@ -386,7 +390,7 @@ void Server::Parts::ShareDescriptors(const placement::ClusterMap& map) {
   // In a large cluster, `accepted_peers` does not cover the peers' main connections. Each is a
   // third of what a peer is given.
   if (map.large) peers += map.nodes.size() / 3;
-  const std::size_t engines = node::EnginesOf(map, config.id) + node::EnginesOfReactors(reactors);
+  const std::size_t engines = node::kNodeEngines + node::EnginesOfReactors(reactors);
   const auto room = node::RoomForClients(shares, engines, peers);
   if (room) {
     world.Clear(ConditionKind::kDescriptors, kKeyspaces);

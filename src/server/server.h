@@ -23,7 +23,7 @@ class Server {
  public:
   /// Opens the ports first, so that a port in use is found before anything is touched; then
   /// recovers and serves. `grounds`: of the lanes that config.reactors asks for; empty: they share
-  /// this reactor. Errors: as node::Node::Open, and security::Credentials::Load.
+  /// this reactor. Errors: as node::Node::Open, security::Credentials::Load and RaiseOldFormat.
   static runtime::Task<Result<std::unique_ptr<Server>>> Start(runtime::World& world,
                                                               node::NodeConfig config,
                                                               storage::EngineFactory engines,

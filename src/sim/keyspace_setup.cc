@@ -72,7 +72,7 @@ runtime::Task<void> ToggleLeaderLeases(node::Node* node) {
     co_await runtime::Sleep(world.executor(), pause);
     const placement::ClusterMapPtr map = node->control().map();
     for (const auto& [name, keyspace] : map->keyspaces) {
-      const auto value = node::CheckedLeaderLeases(*map, keyspace.promise, enabled ? "yes" : "no");
+      const auto value = node::CheckedLeaderLeases(keyspace.promise, enabled ? "yes" : "no");
       if (!value) continue;
       const node::SettingName setting{name, std::string(node::kLeaderLeasesSetting)};
       (void)co_await node->operators().Set(setting, *value, world.Now() + 2s);

@@ -127,13 +127,13 @@ Result<std::string> Checked(const placement::ClusterMap& map, const node::Settin
   if (of.name == node::kReadLevelSetting) return node::CheckedReadLevel(keyspace->promise, value);
   if (of.name == node::kSplitBytesSetting) return node::CheckedSplitBytes(keyspace->promise, value);
   if (of.name == node::kRedisClusterSetting) {
-    return node::CheckedRedisCluster(map, keyspace->promise, value);
+    return node::CheckedRedisCluster(keyspace->promise, value);
   }
   if (of.name == node::kRedisFlushallSetting) {
     return node::CheckedRedisFlushall(map, keyspace->promise, value);
   }
   if (of.name == node::kLeaderLeasesSetting) {
-    return node::CheckedLeaderLeases(map, keyspace->promise, value);
+    return node::CheckedLeaderLeases(keyspace->promise, value);
   }
   const keyspace::Traits& traits = keyspace::TraitsOf(keyspace->promise);
   if (traits.model == keyspace::Model::kRanges && !node::HelpOfRangeSetting(of.name).empty()) {

@@ -127,7 +127,7 @@ std::unique_ptr<Door> NewDoor(const Host& host) {
                         Instant deadline) { return RemoveMember(&host, node, deadline); },
       .announce =
           [&host](std::string peer, Instant deadline) {
-            return node::Expect(&host.control, &host.node.operators(), std::move(peer), deadline);
+            return node::Expect(&host.node.operators(), std::move(peer), deadline);
           },
       .forget =
           [&host](std::string peer, Instant deadline) {

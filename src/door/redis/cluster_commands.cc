@@ -69,16 +69,15 @@ std::string_view SlotArgumentsError(const OwnedWords& words) {
 
 }  // namespace
 
-RedisClusterMode ClusterCommands::ModeOf(const placement::ClusterMap& map,
-                                         const placement::Keyspace* keyspace) const {
+RedisClusterMode ClusterCommands::ModeOf(const placement::Keyspace* keyspace) const {
   if (keyspace == nullptr) return RedisClusterMode::kNo;
-  if (!door_.options.policy) return node::RedisClusterModeOf({}, map, *keyspace);
-  return node::RedisClusterModeOf(*door_.options.policy(), map, *keyspace);
+  if (!door_.options.policy) return node::RedisClusterModeOf({}, *keyspace);
+  return node::RedisClusterModeOf(*door_.options.policy(), *keyspace);
 }
 
 bool ClusterCommands::IsAnnounced() const {
   const placement::ClusterMapPtr map = door_.directory.map();
-  return ModeOf(*map, map->FindDatabase(0)) == RedisClusterMode::kYes;
+  return ModeOf(map->FindDatabase(0)) == RedisClusterMode::kYes;
 }
 
 bool ClusterCommands::MustWait(Connection& connection, Words words) const {

@@ -33,8 +33,7 @@ class ClusterCommands final : public Executor {
   explicit ClusterCommands(DoorState& door) : door_(door) {}
 
   /// `keyspace` may be null.
-  node::RedisClusterMode ModeOf(const placement::ClusterMap& map,
-                                const placement::Keyspace* keyspace) const;
+  node::RedisClusterMode ModeOf(const placement::Keyspace* keyspace) const;
   /// Whether INFO, HELLO and CONFIG GET present this node as part of a Redis Cluster.
   bool IsAnnounced() const;
 

@@ -171,7 +171,7 @@ void Connection::RefreshKeyspace() {
   SetQuorums(context_.read, context_.write);
   if (!reads_chosen_) SetReadLevel(std::nullopt);
   // Other reactors do not know the settings, but a change of one recalls the connection.
-  if (traveller_ == nullptr) cluster.mode = door_.cluster.ModeOf(*context_.map, context_.keyspace);
+  if (traveller_ == nullptr) cluster.mode = door_.cluster.ModeOf(context_.keyspace);
 }
 
 void Connection::SetReadLevel(const std::optional<keyspace::ReadConsistency>& read) {

@@ -159,11 +159,15 @@ runtime::Task<Status> RaftGroups::Open(bool map_may_be_old) {
   co_return Ok();
 }
 
+void RaftGroups::StartControl() {
+  control_->Start();
+  scope_.Spawn(PublishLoop());
+}
+
 void RaftGroups::Start() {
   started_ = true;
   if (control_ != nullptr) {
-    control_->Start();
-    scope_.Spawn(PublishLoop());
+    StartControl();
     memberships_[kControlShard] = std::make_unique<Membership>(
         host_.world, *control_, [this] { return PlanOf(kControlShard); });
     memberships_[kControlShard]->Start();

@@ -67,6 +67,8 @@ class RaftGroups final : public Kind {
   /// On reactors other than the first: where operators look for what is kept of lost groups.
   void SetNodeDirectory(std::string dir) { node_dir_ = std::move(dir); }
   void Start();
+  /// In place of Open and Start: runs only the control group, whose members stay as they are.
+  void StartControl();
 
   const GroupHost& host() const { return host_; }
   ControlState& control_state() { return control_state_; }

@@ -162,7 +162,7 @@ runtime::Task<void> RangeDecider::CarryOut(std::string keyspace, std::vector<Ran
   };
   co_await runtime::ForEachAtOnce(&host_.world.executor(), steps.size(), kRangeStepsAtOnce,
                                   &prepare);
-  for (std::string& entry : EncodeBatches(std::move(commands), state_.map()->active_version)) {
+  for (std::string& entry : EncodeBatches(std::move(commands))) {
     const Status done =
         co_await control_.ProposeCommand(std::move(entry), host_.world.Now() + kDecisionTimeout);
     // kStaleEpoch: another change of the shard was first, which the next round sees.

@@ -36,7 +36,7 @@ std::vector<std::string> PlanMoveEntries(placement::ClusterMap map,
   }
   if (std::optional<control::Command> command = NonVotersCommand(map))
     commands.push_back(std::move(*command));
-  return EncodeBatches(std::move(commands), map.active_version);
+  return EncodeBatches(std::move(commands));
 }
 }  // namespace
 

@@ -68,9 +68,7 @@ Result<std::shared_ptr<CommitRecords>> Commits::Check(const std::string& keyspac
     return Bad(fmt::format("There must be 1 to {} participants.", CommitLimits::kParticipantsMax));
   }
   for (const commit::Participant& participant : wanted.participants()) {
-    COT_ASSIGN(const net::HttpUrl url, net::ParseHttpUrl(participant.url()));
-    COT_TRY(net::CheckCallable(url, host_.credentials != nullptr,
-                               host_.directory.map()->active_version));
+    COT_TRY(net::ParseHttpUrl(participant.url()));
   }
   if (vote_within < 100ms || vote_within > CommitLimits::kVoteWithinMax) {
     return Bad("Votes are waited for between 100 ms and an hour.");
