@@ -8,6 +8,7 @@
 
 #include "base/assert.h"
 #include "base/contains.h"
+#include "base/feature.h"
 #include "coterie/peer.pb.h"
 #include "model/kv/key_cache.h"
 #include "model/ranges/dead_spans.h"

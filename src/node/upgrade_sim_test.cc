@@ -10,8 +10,6 @@
 namespace coterie::node {
 namespace {
 
-constexpr std::uint32_t kPreviousVersion = kNewestVersion - 1;
-
 runtime::Task<Result<bool>> HoldOrFinalize(Node* node, bool hold) {
   const Instant deadline = node->world().Now() + 20s;
   if (hold) {

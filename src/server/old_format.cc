@@ -21,13 +21,15 @@ runtime::Task<net::HttpResponse> ReportOldFormat(node::Node* node) {
   const auto waiting = conditions.find({ConditionKind::kOldFormat, ""});
   const ErrorInfo& info = InfoOf(ErrorCode::kOldFormat);
   const json::Object body{{"code", CodeText(info.code)},
+                          {"outcome", "not applied"},
                           {"message", waiting == conditions.end() ? "" : waiting->second.text},
+                          {"cause", info.cause},
                           {"hint", info.hint},
                           {"node", node->config().name},
                           {"active_version", node->control().map()->active_version},
                           {"supported_version", node->config().version}};
   co_return net::HttpResponse{
-      .status = 503, .content_type = "application/json", .body = body.text()};
+      .status = 503, .content_type = "application/json", .body = body.text() + "\n"};
 }
 
 }  // namespace

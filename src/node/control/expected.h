@@ -6,7 +6,6 @@
 #include <vector>
 
 #include "node/control/apply.h"
-#include "node/control/control.h"
 #include "node/control/operator_control.h"
 
 // Machines that an operator has announced by the address at which other nodes will find them, and

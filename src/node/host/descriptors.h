@@ -4,7 +4,6 @@
 
 #include "base/ids.h"
 #include "base/status.h"
-#include "placement/cluster_map.h"
 
 namespace coterie::node {
 

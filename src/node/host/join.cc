@@ -194,8 +194,12 @@ runtime::Task<Result<Joined>> JoinCluster(runtime::World* world, const NodeConfi
   for (std::size_t i = 0;; ++i) {
     const runtime::Address to = config->join[i % config->join.size()];
     const Status current = co_await CheckClusterVersion(world, config, to);
-    Result<std::string> answer = current.transform([] { return std::string(); });
-    if (current) answer = co_await SendJoinRequest(world, config, to, body);
+    Result<std::string> answer = std::string();
+    if (current) {
+      answer = co_await SendJoinRequest(world, config, to, body);
+    } else {
+      answer = std::unexpected(current.error());
+    }
     if (answer) {
       control::JoinReply reply;
       if (!reply.ParseFromString(*answer)) co_return Fail(ErrorCode::kMalformed, "join reply");

@@ -60,7 +60,7 @@ std::string Transport::Peer::Hello(const Transport& owner) const {
   hello.set_name(owner.self_info_.name);
   hello.set_address(ToText(owner.self_info_.peer));
   hello.set_birth(owner.manifest_.birth);
-  if (owner.manifest_.version > 1) hello.set_version(owner.manifest_.version);
+  hello.set_version(owner.manifest_.version);
   return hello.SerializeAsString();
 }
 
