@@ -342,7 +342,8 @@ void Node::Parts::End(Error why) {
   if (removed && COT_NODE_MUTANT(kServeAfterRemoval)) return;
   if (std::exchange(ending, true)) return;
   if (removed) world.Raise(ConditionKind::kRemoved, {}, why.message);
-  world.log().Error("node", "this node stops: {}", Describe(why));
+  if (why.code != ErrorCode::kStopped)
+    world.log().Error("node", "this node stops: {}", Describe(why));
   scope.Spawn(EndForGood(std::move(why)));
 }
 

@@ -59,7 +59,7 @@ runtime::Task<Status> ControlKeyspace::RaiseOldVersion(Instant deadline) {
     co_return Fail(ErrorCode::kOldFormat,
                    fmt::format("This node's data has format version {}. It waits until a majority "
                                "of the voters runs this release. Until then, you can put its "
-                               "earlier release back.",
+                               "earlier release back, or install the one that the other nodes run.",
                                active));
   }
   // The admin API has no users yet, so the operator's consent comes from the configuration.

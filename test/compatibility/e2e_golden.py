@@ -181,14 +181,14 @@ def unpacked(path, *tar_options):
 
 
 @contextlib.contextmanager
-def nodes(home, *names):
-    """Runs nodes from the first release's own configuration files."""
+def nodes(home, *names, options=()):
+    """Runs nodes from their release's own configuration files."""
     with contextlib.ExitStack() as stack:
         for name in names:
             log = stack.enter_context((home / f"{name}.log").open("a"))
             # The checks read old revisions, which a slow run would otherwise see compacted.
             command = [sys.argv[1], "start", "--config", home / f"{name}.toml", "--data-dir", home / name, "--redis-history-kept", "12h"]
-            node = stack.enter_context(subprocess.Popen(command, stdout=log, stderr=log))
+            node = stack.enter_context(subprocess.Popen([*command, *options], stdout=log, stderr=log))
             stack.callback(node.kill)
         yield
 
@@ -209,9 +209,13 @@ def demo(directory, archive, user):
 
 def the_first_release_opens():
     with unpacked(VERSIONS[1]) as home:
+        refused = checks.run(sys.argv[1], "start", "--config", str(home / "n1.toml"), "--data-dir", str(home / "n1"), user="")
+        claim("n1.toml:19: 'log_entries_kept' no longer exists" in " ".join(refused.split()), "a removed setting is named", refused)
+        for configuration in home.glob("n?.toml"):
+            configuration.write_text(re.sub(r"(?m)^(log_entries_kept|engine_\w+) = .*\n", "", configuration.read_text()))
         with nodes(home, "n1", "n2"):
-            compare("at version 1", checks.first_release())
-            claim(active_version(1) == 1, "the version stays while a node has not run the new binary")
+            compare("with two nodes", checks.first_release())
+            claim(active_version(1) == NEWEST - 1, "the newest version waits for a node that has not run the new binary")
             with nodes(home, "n3"):
                 wait_for_newest_version()
                 compare("at the newest version", checks.first_release())
@@ -264,24 +268,6 @@ def tests_of(archives):
             yield test
 
 
-def statistics_are_stored_from_version_11_on():
-    def records():
-        return must(checks.coterie("kv", "scan", "postgres", "--from", "\x01m", "--to", "\x01n", "--endpoints", "127.0.0.3:7070", user=""))
-
-    def distinct():
-        return checks.sql("SELECT FROM sampled LIMIT 0; SELECT n_distinct FROM pg_stats WHERE tablename = 'sampled'", user="")
-
-    with unpacked(HERE / "golden/v10-additions.tar.xz") as home, nodes(home / "demo", "n2", "n3"):
-        fill = "DROP TABLE IF EXISTS sampled; CREATE TABLE sampled AS SELECT n % 4 n FROM generate_series(1, 200) n"
-        wait_for("SQL is served", lambda: checks.sql(fill, user="") == "", evidence=lambda: checks.sql(fill, user=""))
-        wait_for("the table is analyzed in memory", lambda: distinct() == "4", evidence=distinct)
-        claim(checks.sql("ANALYZE", user="") == "" and active_version(3) == 10, "ANALYZE works at version 10")
-        claim(not records(), "nothing is stored that an older node does not know", records())
-        with nodes(home / "demo", "n1"):
-            wait_for_newest_version()
-            wait_for("they are stored afterwards", lambda: distinct() == "4" and "\x01m" in records())
-
-
 def every_released_version_is_stored():
     """Versions 2 to 8 were never released, and the newest may be unreleased."""
     claim(set(range(9, NEWEST)) <= set(RELEASED), "RELEASED has the versions before the newest", RELEASED)
@@ -294,4 +280,4 @@ if __name__ == "__main__":
     signal.signal(signal.SIGTERM, lambda *_: sys.exit(1))
     if os.environ.get("LONG"):
         main(*tests_of(LONG_ARCHIVES), seconds=2300)
-    main(every_released_version_is_stored, the_first_release_opens, statistics_are_stored_from_version_11_on, *tests_of(MAIN_ARCHIVES))
+    main(every_released_version_is_stored, the_first_release_opens, *tests_of(MAIN_ARCHIVES))

@@ -172,9 +172,7 @@ def stored_cases(archive, home):
 
 @functools.cache
 def old_version():
-    """The old binary's format version, or None if it is older than version 10, which added listen_host."""
-    if "listen_host" not in must(checks.run(OLD, "start", "--data-dir", "unused", "--show-config", user="")):
-        return None
+    """The old binary's format version."""
     with tempfile.TemporaryDirectory(prefix="coterie-rollback-") as directory:
         with subprocess.Popen([OLD, "start", "--data-dir", directory], stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL) as node:
             try:
@@ -198,7 +196,7 @@ def upgrade_state():
 
 def a_held_upgrade_goes_back_and_then_forward_under_load():
     previous = old_version()
-    archive = Release(VERSIONS[previous]) if previous > 10 else created_by(OLD)  # v10.tar.xz lacks the objects that version 10 added
+    archive = Release(VERSIONS[previous])
     with unpacked(archive.path) as home, Nodes(home / "demo", OLD) as nodes:
         nodes.wait_until_healthy()
         with Load() as load:
@@ -208,13 +206,8 @@ def a_held_upgrade_goes_back_and_then_forward_under_load():
                     load.goes_on(f"after {name} was {when}")
                 claim(all(active_version(node) == previous for node in (1, 2, 3)), f"version {previous} stays when nodes are {when}")
 
-            if previous == 10:
-                claim("hold_version" in checks.coterie("upgrade", "hold"), "the previous release cannot hold, and the error says what can")
-                roll(NEW, NAMES[2:], "upgraded")
-                must(checks.coterie("upgrade", "hold"))
-            else:
-                must(checks.coterie("upgrade", "hold"))
-                roll(NEW, NAMES[2:], "upgraded")
+            must(checks.coterie("upgrade", "hold"))
+            roll(NEW, NAMES[2:], "upgraded")
             if previous < NEWEST:
                 claim("COT-" in checks.coterie("upgrade", "finalize"), "finalizing is refused while nodes are old")
             roll(NEW, NAMES[:2], "upgraded")

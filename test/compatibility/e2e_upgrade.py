@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """A cluster of an older binary becomes one of this binary, machine by machine, while clients write.
 
-usage: e2e_upgrade.py BINARY --old OLDER_BINARY
+usage: e2e_upgrade.py BINARY --old PREVIOUS_BINARY
 
 Half-way it stops: for a while both serve, and one of each sort is killed and comes back. Whatever was acknowledged is there
 at the end, at every node; what was stored before reads as it did; clients of machines that are up meet refusals that
@@ -16,7 +16,6 @@ import sys
 import tempfile
 import threading
 import time
-import urllib.error
 import urllib.request
 from pathlib import Path
 
@@ -24,13 +23,14 @@ sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "judge"))
 
 from clients import Etcd, NotApplied, Redis, Unknown
 from demo_cluster import BINARY, NETWORK, claim, main, run, wait_for
+from support.procedures import NEWEST_VERSION
 
 OLD = Path(sys.argv[sys.argv.index("--old") + 1]).resolve() if "--old" in sys.argv else None
 CART, MAIN, LOCK = 0, 1, 2
 NAMES = ("n1", "n2", "n3")
 PROGRESS = 40
 KEYSPACES = ("cart:replication=leaderless:replicas=3:read=1:write=1:conflict=crdt:durability=quorum-fsync:shards=16"
-             ":redis-database=0,lock:replication=paxos:replicas=3:shards=16:redis-database=2")
+             ":redis-database=0,lock:replication=paxos:replicas=3:shards=16:redis-database=2,main:redis-database=1")
 
 # What older machines store, and how it is read: a type of every kind of keyspace.
 STORED = {
@@ -54,8 +54,6 @@ class Machines:
     def __init__(self, home):
         self.home, self.running, self.down = Path(home), {}, set()
         self.hosts = {name: f"{NETWORK}.{i + 1}" for i, name in enumerate(NAMES)}
-        # From format version 10 on, which added listen_host, `main` has a Redis database only if it is given one.
-        keyspaces = KEYSPACES + ",main:redis-database=1" * ("listen_host" in run(OLD, "start", "--show-config").out)
         members = "".join(
             f'[[members]]\nid = {i + 1}\nname = "{name}"\npeer = "{host}:7071"\netcd = "{host}:2379"\n'
             f'redis = "{host}:6379"\nadmin = "{host}:7070"\n' for i, (name, host) in enumerate(self.hosts.items()))
@@ -63,7 +61,7 @@ class Machines:
             (self.home / f"{name}.toml").write_text(
                 f'id = {i + 1}\nname = "{name}"\ncluster = "upgraded"\ndata_dir = "{self.home}/{name}"\n'
                 f'etcd_listen = "{host}:2379"\nredis_listen = "{host}:6379"\nadmin_listen = "{host}:7070"\n'
-                f'peer_listen = "{host}:7071"\ndefault_keyspaces = "{keyspaces}"\n\n{members}')
+                f'peer_listen = "{host}:7071"\ndefault_keyspaces = "{KEYSPACES}"\n\n{members}')
 
     def __enter__(self):
         return self
@@ -76,9 +74,9 @@ class Machines:
             for log in sorted(self.home.glob("*.log")):
                 print(f"--- {log.name}", *log.read_text(errors="replace").splitlines()[-40:], sep="\n", file=sys.stderr)
 
-    def start(self, name, binary):
+    def start(self, name, binary, *options):
         with open(self.home / f"{name}.log", "ab") as log:
-            self.running[name] = subprocess.Popen([binary, "start", "--config", self.home / f"{name}.toml"],
+            self.running[name] = subprocess.Popen([binary, "start", "--config", self.home / f"{name}.toml", *options],
                                                   stdin=subprocess.DEVNULL, stdout=log, stderr=log)
 
     def end(self, name, with_signal=signal.SIGTERM):
@@ -104,19 +102,12 @@ class Machines:
             connection.close()
 
     def active_version(self, name):
-        """Older ones do not say: they know one only."""
         with urllib.request.urlopen(f"http://{self.hosts[name]}:7070/status", timeout=20) as answer:
-            return json.load(answer).get("active_version", 1)
+            return json.load(answer)["active_version"]
 
     def supported_version(self, name):
-        """The format version of the node's binary, or None before version 11, which added this route."""
-        try:
-            with urllib.request.urlopen(f"http://{self.hosts[name]}:7070/upgrade", timeout=20) as answer:
-                return json.load(answer)["supported_version"]
-        except urllib.error.HTTPError as error:
-            if error.code != 404:
-                raise
-            return None
+        with urllib.request.urlopen(f"http://{self.hosts[name]}:7070/upgrade", timeout=20) as answer:
+            return json.load(answer)["supported_version"]
 
 
 class Clients:
@@ -250,6 +241,36 @@ def an_older_cluster_becomes_a_new_one_under_load():
         machines.serves("n3")
 
 
+def a_rolling_upgrade_of_an_old_format_can_be_undone():
+    """The previous release, held at the version before its own, stands for an older one."""
+    with tempfile.TemporaryDirectory(prefix="coterie-upgrade-") as home, Machines(home) as machines:
+        old_format = NEWEST_VERSION - 2
+        for name in NAMES:
+            machines.start(name, OLD, "--hold-version", str(old_format))
+        for name in NAMES:
+            machines.serves(name)
+        wait_for(f"version {old_format} is active", lambda: all(machines.active_version(name) == old_format for name in NAMES))
+        joiner = run(BINARY, "start", "--name", "n4", "--cluster", "upgraded", "--data-dir", machines.home / "n4",
+                     "--listen-host", f"{NETWORK}.4", "--join", f"{machines.hosts['n1']}:7071", timeout=120)
+        claim(joiner.code != 0 and "COT-1021" in joiner.err, "a new node does not join it", joiner)
+        claim("n4" not in run(OLD, "node", "list", "--endpoints", f"{machines.hosts['n1']}:7070").out, "and is no member")
+        machines.end("n3")
+        machines.start("n3", BINARY)
+        wait_for("n3 says what it waits for",
+                 lambda: "put its earlier release back" in (machines.home / "n3.log").read_text(errors="replace"))
+        for name in NAMES[:2]:
+            machines.serves(name)
+            with urllib.request.urlopen(f"http://{machines.hosts[name]}:7070/status", timeout=20) as answer:
+                conditions = json.load(answer)["conditions"]
+            claim(all(one["severity"] != "critical" for one in conditions), f"{name} stays ready", conditions)
+        Redis(machines.hosts["n1"], MAIN).call("SET", "meanwhile", "1")
+        machines.end("n3")
+        machines.start("n3", OLD)
+        machines.serves("n3")
+        claim(Redis(machines.hosts["n3"], MAIN).call("GET", "meanwhile") == "1", "the old binary goes on")
+        claim(machines.active_version("n3") == old_format, "the version has stayed")
+
+
 def check(machines, clients, before):
     print(f"        {sum(map(len, clients.acknowledged.values()))} writes acknowledged, {len(clients.failed)} refused at "
           f"machines that were up", flush=True)
@@ -271,4 +292,4 @@ if __name__ == "__main__":
     if "--old" in sys.argv:
         at = sys.argv.index("--old")
         del sys.argv[at:at + 2]
-    main(an_older_cluster_becomes_a_new_one_under_load)
+    main(an_older_cluster_becomes_a_new_one_under_load, a_rolling_upgrade_of_an_old_format_can_be_undone)

@@ -12,7 +12,7 @@ from protocols.kafka.kafka_wire import crc32c
 LOGIN = {"COTERIE_USER": "root", "COTERIE_PASSWORD": "secret"}
 # Of src/node/host/peer_types.h and src/base/error_table.inc.
 HELLO, PING, REFUSAL, BULK_HELLO, CHALLENGE, PROOF = 1, 5, 11, 13, 25, 26
-UNTRUSTED = 3008
+KEY_REFUSED = 3010
 
 
 def add_root(demo):
@@ -117,7 +117,7 @@ def the_cluster_id_makes_no_member():
             for kind in (HELLO, BULK_HELLO):
                 for handshake in (False, True):
                     response, body = connect_as(demo, cluster_id, node, kind, handshake)
-                    claim(response == REFUSAL and body.startswith(message({1: UNTRUSTED})), "a client without a key is refused", body)
+                    claim(response == REFUSAL and body.startswith(message({1: KEY_REFUSED})), "a client without a key is refused", body)
         does(demo, "fault", "kill", "n2")
         does(demo, "fault", "restart", "n2")
         does(demo, "status", "--wait", "healthy")

@@ -72,7 +72,7 @@ def a_chunk_store_that_skips_its_sync_is_caught():
 
 
 def power_cuts_during_flushes_and_compactions_lose_nothing():
-    with DemoCluster(environment={"COTERIE_ENGINE_MEMTABLE_BYTES": "1MiB"}) as demo:
+    with DemoCluster(environment={"COTERIE_MEMORY": "128MiB"}) as demo:  # with memtables of 2 MiB
         stopping = threading.Event()
 
         def load():

@@ -37,14 +37,12 @@ def a_stored_history_is_checked_again():
         claim_found(verify("check", history), "pipeline", "early")
 
 
-def runs_only_on_request_and_from_version_12():
-    with DemoCluster(nodes=1, environment={"COTERIE_HOLD_VERSION": "11"}) as demo:
-        refused = verify(*PIPELINE, "--no-faults", demo=demo)
-        claim(refused.code != VALID and "needs format version 12" in refused.err, "the missing version is named", refused)
+def runs_only_on_request():
+    with DemoCluster(nodes=1) as demo:
         others = verify("postgres", "--no-faults", "--duration", "1s", "--rate", "100", demo=demo)
         claim("pipeline" not in workloads(others), "a run of the database's workloads leaves it out", others)
-        claim("streams" not in does(demo, "keyspace", "list"), "neither run has created the keyspace of topics")
+        claim("streams" not in does(demo, "keyspace", "list"), "it has not created the keyspace of topics")
 
 
 if __name__ == "__main__":
-    main(is_valid_under_faults, a_stored_history_is_checked_again, runs_only_on_request_and_from_version_12, seconds=FAULT_SECONDS + 1100)
+    main(is_valid_under_faults, a_stored_history_is_checked_again, runs_only_on_request, seconds=FAULT_SECONDS + 1100)

@@ -25,6 +25,7 @@ ExitCode ExitCodeFor(const Error& error) {
     case ErrorCode::kPermissionDenied:
     case ErrorCode::kUntrusted:
     case ErrorCode::kNeedsTls:
+    case ErrorCode::kNodeKeyRefused:
       return kExitAuth;
     case ErrorCode::kNotLeader:
     case ErrorCode::kNoLeader:

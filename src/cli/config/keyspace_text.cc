@@ -84,8 +84,8 @@ Result<keyspace::Promise> ParseKeyspace(std::string_view text) {
   if (keyspace::TraitsOf(promise).appointed || keyspace::HasSites(promise)) {
     return Fail(
         ErrorCode::kInvalidConfig,
-        fmt::format("'{}' cannot be made with the cluster: a {} keyspace needs the word of all "
-                    "nodes that they know the kind. Use `coterie keyspace create` once it runs",
+        fmt::format("'{}' cannot be created with the cluster, because it is a {} keyspace. Use "
+                    "`coterie keyspace create` once the cluster runs",
                     promise.name, ToText(promise.replication)));
   }
   return keyspace::Complete(std::move(promise));

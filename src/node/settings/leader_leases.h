@@ -19,7 +19,7 @@ inline constexpr std::string_view kLeaderLeasesHelp =
 bool WantsLeaderLeases(const Policy& policy, const std::string& keyspace);
 
 /// The stored form of `value`; "" is the default. Errors: kInvalidConfig; kUnimplemented: the
-/// keyspace does not use Raft, or not all nodes are upgraded.
+/// keyspace does not use Raft.
 Result<std::string> CheckedLeaderLeases(const keyspace::Promise& promise, std::string_view value);
 
 }  // namespace coterie::node

@@ -23,11 +23,11 @@ enum class RedisClusterMode : std::uint8_t {
 };
 
 /// Without a setting it is kNo outside the Redis model, kYes for database 0 with several shards,
-/// and else kAuto. It is always kNo before all nodes are upgraded.
+/// and else kAuto.
 RedisClusterMode RedisClusterModeOf(const Policy& policy, const placement::Keyspace& keyspace);
 
 /// The stored form of `value`; "" is the default. Errors: kInvalidConfig; kUnimplemented: the
-/// keyspace has no leader to redirect to, or not all nodes are upgraded.
+/// keyspace has no leader to redirect to.
 Result<std::string> CheckedRedisCluster(const keyspace::Promise& promise, std::string_view value);
 
 }  // namespace coterie::node
