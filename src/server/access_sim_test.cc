@@ -5,7 +5,6 @@
 
 #include <string>
 
-#include "base/feature.h"
 #include "net/http.h"
 #include "node/control/codec.h"
 #include "node/host/transport.h"
@@ -34,11 +33,7 @@ Task<void> Post(World* world, runtime::Address to, std::string path, std::string
 
 class AccessSim : public ::testing::Test {
  protected:
-  explicit AccessSim(std::uint32_t version = MinVersionOf(Feature::kUsers))
-      : cluster(41, 3, [version](node::NodeConfig& config) {
-          config.version = version;
-          config.security.insecure = true;
-        }) {}
+  AccessSim() : cluster(41, 3, [](node::NodeConfig& config) { config.security.insecure = true; }) {}
 
   std::string Admin(int node, std::string body, std::string token = "") {
     return Ask({"10.0.0." + std::to_string(node), 7070}, "/users", std::move(body), token);
@@ -130,12 +125,7 @@ TEST_F(AccessSim, WhatIsTakenAwayIsGoneEverywhere) {
   for (int node = 1; node <= 3; ++node) EXPECT_EQ(Read(node), "200") << node;
 }
 
-class QueuesAccessSim : public AccessSim {
- protected:
-  QueuesAccessSim() : AccessSim(node::kNewestVersion) {}
-};
-
-TEST_F(QueuesAccessSim, WhoLooksForThemIsServed) {
+TEST_F(AccessSim, WhoLooksForThemIsServed) {
   Begin();
   const std::string made = Sqs(1, "CreateQueue", R"({"QueueName":"jobs"})");
   ASSERT_TRUE(made.starts_with("200")) << made;

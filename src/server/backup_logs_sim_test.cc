@@ -97,11 +97,7 @@ Task<Status> CopyIn(Served* served, std::string keyspace, std::string prefix, co
 
 Task<Status> MakeKeyspace(Served* served, std::string name, keyspace::Partition partition) {
   keyspace::Promise promise{.name = std::move(name), .partition = partition};
-  for (;;) {  // soon all nodes know such
-    const Status made = co_await served->node.control().CreateKeyspace(promise, served->Deadline());
-    if (made || made.error().code != ErrorCode::kUnimplemented) co_return made;
-    co_await runtime::Sleep(served->node.world().executor(), 100ms);
-  }
+  co_return co_await served->node.control().CreateKeyspace(std::move(promise), served->Deadline());
 }
 
 /// Records by their offsets, as somebody reads them who wants only what is committed.

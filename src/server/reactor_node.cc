@@ -3,7 +3,6 @@
 #include <string>
 #include <utility>
 
-#include "base/feature.h"
 #include "model/kv/key_cache.h"
 #include "node/access/access_control.h"
 #include "node/access/oidc_logins.h"
@@ -37,9 +36,7 @@ struct ReactorNode::Parts {
         control(lane, first, state, *seed.control, *seed.users),
         detector(first, *seed.detector),
         locator(world.executor()),
-        transport(world, seed.config.id, *seed.transport, [this] {
-          return HasFeature(state.map()->active_version, Feature::kReactorConnections);
-        }) {}
+        transport(world, seed.config.id, *seed.transport) {}
 
   bool has_own_world() const { return &world != &first.world(); }
   Task<Status> CheckDirectory();

@@ -477,10 +477,8 @@ Task<void> Server::Parts::FollowMap() {
     const placement::ClusterMapPtr map = node->control().map();
     gossip->FollowMap(*map, node->incarnation());
     if (credentials != nullptr) credentials->Revoke(node->operators().policy()->revocations);
-    if (at_rest && HasFeature(map->active_version, Feature::kEncryptionAtRest)) at_rest->Allow();
     JudgeUsers();
     metrics.Follow(map, /*is_map_follower=*/!node->serves_main());
-    node->world().tracer().set_propagates(HasFeature(map->active_version, Feature::kTraceContext));
     ShareDescriptors(*map);
     co_await node->control().changed().Wait();
   }

@@ -38,12 +38,10 @@ struct NodeLabels {
 class SurvivingCluster : public testing::DataCenterCluster {
  public:
   /// The first `founders` nodes start, and store some values in every keyspace.
-  SurvivingCluster(std::uint64_t seed, const NodeLabels& labels, std::size_t founders,
-                   std::uint32_t version = 0)
+  SurvivingCluster(std::uint64_t seed, const NodeLabels& labels, std::size_t founders)
       : DataCenterCluster(seed, labels.data_centers.substr(0, founders), 0ms,
                           [&](node::NodeConfig& own) {
                             own.failure_domain = {'r', labels.racks[own.id.value - 1]};
-                            own.hold_version = version;
                             own.chunk_repair_delay = 600s;  // no repair may hide a wrong verdict
                           }),
         labels_(labels) {
@@ -315,9 +313,13 @@ TEST(TopologySim, AllDataSpreadsToNewDataCenters) {
     EXPECT_EQ(cluster.Lose(location).size(), kSurvivingKeyspaces.size()) << location;
 }
 
-// Version 11 spreads the metadata over data centers, but not the chunks.
-TEST(TopologySim, TheVerdictCoversChunksThatHaveNotSpread) {
-  SurvivingCluster cluster(1, {"11123", "12345"}, 5, /*version=*/11);
+// The metadata spreads over the data centers, but three of five fragments lie in the first one.
+TEST(TopologySim, TheVerdictCoversChunksThatCannotSpread) {
+  SurvivingCluster cluster(1, {"11123", "12345"}, 5);
+  cluster.Must(1, SurvivingCluster::kS3Port,
+               {"PUT", "/wide", "", {{"x-amz-coterie-redundancy", "rs-3-2"}}});
+  cluster.Must(1, SurvivingCluster::kS3Port,
+               {.method = "PUT", .path = "/wide/object", .body = std::string(66'000, 'x')});
   const std::set<std::string_view> survivors = cluster.Lose("dc1");
   EXPECT_TRUE(survivors.contains("ranges"));
   EXPECT_FALSE(survivors.contains("coterie-files"));

@@ -158,17 +158,6 @@ TEST(TracesSim, AForwardedWriteIsOneTreeAcrossNodes) {
   }
 }
 
-// Before version 11 is active, a trace ends at the node that the client has reached.
-TEST(TracesSim, PeersGetNoContextBeforeVersion11) {
-  TracedCluster traced(3, [](node::NodeConfig& config) { config.version = 10; });
-  traced.Put(traced.follower);
-  traced.cluster.sim().RunFor(3s);
-  const std::string call =
-      fmt::format("n{0} etcd Put > n{0} raft propose > n{0} call proposal", traced.follower.value);
-  EXPECT_EQ(traced.collector.Paths().count(call), 1U);
-  EXPECT_EQ(traced.Spans(traced.leader, "exported"), 0);
-}
-
 TEST(TracesSim, UnsampledRequestsSendNothing) {
   TracedCluster traced(3, [](node::NodeConfig& config) { config.trace_sample_ratio = 0; });
   traced.Put(traced.follower, 5);

@@ -56,11 +56,8 @@ MessageCosts MeasureMessages(testing::Cluster& cluster) {
 
 /// Returns the factor by which the tree lowers the idle messages.
 double CompareWithTree(int nodes) {
-  // Version 11 starts the tree only on request, up to 100 nodes.
-  testing::Cluster cluster(1, nodes, [](node::NodeConfig& config) {
-    config.security.insecure = true;
-    config.hold_version = 11;
-  });
+  testing::Cluster cluster(1, nodes,
+                           [](node::NodeConfig& config) { config.security.insecure = true; });
   cluster.StartAll();
   cluster.AwaitLeader();
   cluster.sim().RunFor(10s);
@@ -76,7 +73,7 @@ double CompareWithTree(int nodes) {
 
 TEST(TreeThresholdLong, TheSavingGrowsWithTheCluster) {
   std::vector<double> savings;
-  for (const int nodes : {9, 16, 32, 64}) savings.push_back(CompareWithTree(nodes));
+  for (const int nodes : {9, 16, 32}) savings.push_back(CompareWithTree(nodes));
   EXPECT_TRUE(std::ranges::is_sorted(savings));
 }
 

@@ -8,6 +8,7 @@
 #include <optional>
 #include <utility>
 
+#include "base/feature.h"
 #include "consensus/raft/invariants.h"
 #include "door/common/doors.h"
 #include "keyspace/pbft.h"
@@ -76,16 +77,11 @@ class EtcdCluster final : public Cluster {
     const std::uint64_t snapshot_every = kSnapshotEvery[random.Below(3)];
     constexpr Duration kCellsWriteBack[] = {300ms, 3s, 60s};
     const Duration cells_write_back = kCellsWriteBack[random.Below(3)];
-    // What machines begin as that are upgraded on the way: any version but the first and the
-    // newest.
-    const auto older = static_cast<std::uint32_t>(2 + random.Below(node::kNewestVersion - 2));
     std::vector<keyspace::Promise> keyspaces = FirstKeyspaces();
     for (const keyspace::Promise& promise : more) {
       (IsMadeLater(promise) ? later_ : keyspaces).push_back(promise);
     }
     AddLedgers(plan, varied, keyspaces);
-    // With such a keyspace the cluster is founded at a version that spreads the others over
-    // reactors.
     if (lanes_ && plan.older.empty())
       keyspaces.push_back({.name = "unnumbered", .redis_database = keyspace::kNoRedisDatabase});
     founders_ = plan.replicas;
@@ -109,7 +105,7 @@ class EtcdCluster final : public Cluster {
           if (other.id != member.id) config.join.push_back(other.peer);
         }
       }
-      if (std::ranges::count(plan.older, i) > 0) config.version = older;
+      if (std::ranges::count(plan.older, i) > 0) config.version = kPreviousVersion;
       config.request_timeout = plan.request_timeout;
       config.wal_segment_bytes = 64u << 10;
       config.snapshot_every_entries = snapshot_every;
@@ -173,7 +169,11 @@ class EtcdCluster final : public Cluster {
   }
 
   bool has_operator() const override { return true; }
-  void Upgrade(std::uint32_t i) override { configs_[i].version = node::kNewestVersion; }
+  void Upgrade(std::uint32_t i) override {
+    configs_[i].version = node::kNewestVersion;
+    // It must not found the cluster at a version that the other founders lack.
+    configs_[i].hold_version = NewestMap()->version == 0 ? kPreviousVersion : 0;
+  }
   std::optional<Error> Ended(std::uint32_t i) const override { return machines_[i].ended; }
   std::optional<Instant> GoneSince(std::uint32_t i) const override {
     return machines_[i].gone_since;
@@ -301,7 +301,7 @@ class EtcdCluster final : public Cluster {
                            .replicas = 3,
                            .redis_database = kFirstLedgerDatabase + n});
       const std::uint64_t model = varied ? ((plan.seed / 4) + n) % 3 : 0;
-      if (model == 1 && plan.older.empty()) {
+      if (model == 1) {
         keyspaces.back().partition = keyspace::Partition::kBySlot;
       } else if (model != 0) {
         converted_.push_back(keyspaces.back().name);

@@ -3,7 +3,6 @@
 #include <chrono>
 #include <string>
 
-#include "base/feature.h"
 #include "keyspace/pbft.h"
 #include "keyspace/redis_database.h"
 #include "keyspace/sites.h"
@@ -52,7 +51,7 @@ runtime::Task<void> ConvertToRedisModel(node::Node* node, std::vector<std::strin
                               std::chrono::milliseconds(world.random().Between(200, 8000)));
       const placement::ClusterMapPtr map = node->control().map();
       const placement::Keyspace* const found = map->Find(name);
-      if (found == nullptr || !HasFeature(map->active_version, Feature::kRedisModel)) continue;
+      if (found == nullptr) continue;
       if (keyspace::HoldsRedis(found->promise)) break;
       keyspace::Promise converted = found->promise;
       converted.partition = keyspace::Partition::kBySlot;
@@ -64,9 +63,7 @@ runtime::Task<void> ConvertToRedisModel(node::Node* node, std::vector<std::strin
 
 runtime::Task<void> ToggleLeaderLeases(node::Node* node) {
   runtime::World& world = node->world();
-  while (!HasFeature(node->control().map()->active_version, Feature::kLeaderLeases)) {
-    co_await runtime::Sleep(world.executor(), 100ms);
-  }
+  while (node->control().map()->version == 0) co_await runtime::Sleep(world.executor(), 100ms);
   for (const bool enabled : {true, false, true}) {
     const std::chrono::milliseconds pause(world.random().Below(enabled ? 500 : 5000));
     co_await runtime::Sleep(world.executor(), pause);

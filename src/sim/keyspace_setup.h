@@ -9,7 +9,7 @@
 
 namespace coterie::sim {
 
-/// Whether the keyspace can be created only once all nodes are known to support its kind.
+/// Whether the keyspace is created in the running cluster, and not by `default_keyspaces`.
 bool IsMadeLater(const keyspace::Promise& promise);
 
 /// The keyspaces of a demo, with the databases of redis_workload.h.
@@ -18,8 +18,8 @@ std::vector<keyspace::Promise> FirstKeyspaces();
 /// Creates the keyspaces through `node`, and retries until its map has them.
 runtime::Task<void> CreateKeyspaces(node::Node* node, std::vector<keyspace::Promise> keyspaces);
 
-/// Converts the keyspaces to the Redis model within a few seconds after the cluster's version
-/// allows it, and retries until the map of `node` shows that.
+/// Converts the keyspaces to the Redis model within a few seconds, and retries until the map
+/// of `node` shows that.
 runtime::Task<void> ConvertToRedisModel(node::Node* node, std::vector<std::string> keyspaces);
 
 /// Turns `leader_leases` on for all Raft keyspaces, then off for a moment, and on again. Changes

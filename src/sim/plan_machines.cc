@@ -115,10 +115,8 @@ void DrawDeaths(Random& random, Plan& plan, Duration from) {
 }
 
 void DrawVersions(Random& random, Plan& plan) {
-  for (std::uint32_t i = 0; i < plan.replicas; ++i) {
-    if (random.Chance(0.6)) plan.older.push_back(i);
-  }
-  for (const std::uint32_t r : plan.older) {
+  for (std::uint32_t r = 0; r < plan.replicas; ++r) {
+    plan.older.push_back(r);
     if (random.Chance(0.1)) continue;  // half-way is a state, too
     FaultEvent upgrade{.kind = FaultKind::kUpgrade, .replicas = {r}};
     upgrade.at = Draw(random, 0s, plan.safety);

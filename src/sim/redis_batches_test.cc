@@ -128,7 +128,7 @@ class Scenario {
  private:
   Task<void> RunRounds(World* world) {
     world_ = world;
-    // Older formats have no packing.
+    // The cluster forms meanwhile.
     co_await runtime::Sleep(world->executor(), 2s);
     for (std::uint64_t number = 0; number <= kFaults && violation_.empty(); ++number) {
       const auto fault = static_cast<Fault>((seed_ + number) % kFaults);

@@ -1,6 +1,6 @@
 // SQL sessions on three simulated servers wait for each other's locks. Each table has a shard. The
 // expected results of the stories are those of PostgreSQL 15, except that a deadlock without an
-// advisory lock keeps the SQLSTATE of earlier releases, 40001.
+// advisory lock has the SQLSTATE 40001.
 #include <fmt/format.h>
 #include <gtest/gtest.h>
 

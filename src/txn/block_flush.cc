@@ -97,7 +97,7 @@ bool Transaction::FitsInBlock(const Writes::Map::value_type& write) const {
 Transaction::WriteIterator Transaction::FillBlock(WriteIterator first, std::string_view end,
                                                   Write& write) {
   // Each file brings a compaction nearer, so transactions of middling size are left to memtables.
-  if (!options_.flushes_blocks || !owner_.in_runs() || blocks_.unpacked_keys > 0 ||
+  if (blocks_.unpacked_keys > 0 ||
       flushed_keys_ + writes_.all().size() < (2 * options_.sizes.block_keys) - 1) {
     return first;
   }

@@ -71,7 +71,7 @@ Mutation Transaction::MutationOf(const Writes::Map::value_type& write) const {
 }
 
 Transaction::Condition Transaction::ConditionOf(const Writes::Map::value_type& write) const {
-  if (options_.coordinator == 0 || COT_TXN_MUTANT(kTrustLocks)) return {};
+  if (COT_TXN_MUTANT(kTrustLocks)) return {};
   // The key was locked after it was written, or not at all.
   if (options_.isolation == Isolation::kReadCommitted && write.second.since != 0)
     return {.since = write.second.since};
@@ -103,7 +103,7 @@ bool Transaction::AddRead(Write& write) const {
     if (!here || write.locked_size() == most) return false;
     *write.add_locked() = ItemOf(key, found);
   }
-  if (write.may_move() || options_.coordinator == 0 || read_.size() > kReadMax) return true;
+  if (write.may_move() || read_.size() > kReadMax) return true;
   const bool here = std::ranges::all_of(read_, [&](const Span& span) {
     return span.begin() >= begin && FirstEnd(span.end(), end) == span.end();
   });
@@ -140,7 +140,7 @@ void Transaction::LookElsewhere() {
 
 /// Whether the record can name all that it promises.
 bool Transaction::MayStage() const {
-  if (options_.coordinator == 0 || writes_.all().size() > options_.sizes.staged_keys) return false;
+  if (writes_.all().size() > options_.sizes.staged_keys) return false;
   std::size_t bytes = 0;
   const keyspace::SharedPlacement& of_record = OwnPlacementOf(routes_, owner_.anchor());
   for (const auto& [key, value] : writes_.all()) {
@@ -261,7 +261,7 @@ Transaction::Job Transaction::CommitJob(bool proven) const {
   *commit.mutable_owner() = owner_;
   commit.set_at(commit_at_);
   commit.set_proven(proven);
-  if (options_.coordinator == 0 || COT_TXN_MUTANT(kLoseIntents)) return job;
+  if (COT_TXN_MUTANT(kLoseIntents)) return job;
   // A prepared transaction's first keys may precede its anchor, and so lie in another shard.
   if (!writes_.empty() && writes_.all().begin()->first < owner_.anchor()) return job;
   const std::string end = routes_.EndOf(owner_.anchor());

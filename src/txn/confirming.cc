@@ -19,7 +19,7 @@ constexpr Knob kUnconfirmedLocksMax("txn.unconfirmed_locks", 128);
 bool Transaction::MayDeferConfirmation(const txn::Lock& lock) const {
   const auto keys = static_cast<std::size_t>(lock.keys_size());
   return defers_confirmation_ && options_.isolation == Isolation::kReadCommitted && !streams() &&
-         !lock.shared() && lock.if_locked() == txn::Lock::WAIT && lock.end().empty() &&
+         !lock.shared() && lock.if_locked() == txn::Lock::WAIT &&
          unconfirmed_.size() + keys <= kUnconfirmedLocksMax.value();
 }
 

@@ -18,9 +18,7 @@ class MovingRows {
  public:
   using Rows = std::map<std::string, std::string>;
 
-  explicit MovingRows(std::uint64_t seed) : random_(seed) {
-    leaders.span_commits = random_.Chance(0.5);
-  }
+  explicit MovingRows(std::uint64_t seed) : random_(seed) {}
 
   /// Returns the time of the commit.
   std::uint64_t CommitSome() {
@@ -31,7 +29,7 @@ class MovingRows {
       for (std::uint64_t left = 1 + random_.Below(6); left > 0; --left) {
         ChangeOne(transaction);
         if (!flushes || random_.Chance(0.5)) continue;
-        transaction.Flush({}, leaders.Tick(), /*numbered=*/true);
+        transaction.Flush({}, leaders.Tick());
         leaders.Deliver(transaction);
         const std::size_t shard = leaders.last_write.write().mutations(0).key() < "m" ? 0 : 1;
         leaders.Serve(shard, leaders.last_write);  // a duplicate

@@ -52,7 +52,7 @@ TEST(KeyLists, MutantsDie) {
 
 TEST(KeyLists, TakeOneRequestForEachShard) {
   Transaction reader(Id(), Routes({{"", ShardId(1)}, {"3", ShardId(2)}, {"6", ShardId(3)}}),
-                     {.key_lists = true});
+                     {.coordinator = 1});
   std::vector<std::string> keys(1000);
   for (std::size_t n = 0; n < keys.size(); ++n) keys[n] = fmt::format("{:03}", n * 7 % 900);
   reader.ReadKeys(keys, clock::HybridTime(5));

@@ -60,7 +60,7 @@ bool Transaction::OnBlockerLives(Job& blocked, const Reply& reply) const {
 }
 
 void Transaction::PassQueue() {
-  if (stage_ != Stage::kLocking || !options_.sql_locks) return;
+  if (stage_ != Stage::kLocking) return;
   for (auto& [number, job] : jobs_) {
     for (Job* one = &job; one != nullptr; one = one->then.get()) {
       if (one->request.has_lock()) one->request.mutable_lock()->set_queue(txn::Lock::BEHIND_NONE);
@@ -73,7 +73,7 @@ bool Transaction::Cancel() {
   const bool reads = stage_ == Stage::kMeeting || stage_ == Stage::kReading ||
                      stage_ == Stage::kFindingWriter || stage_ == Stage::kConfirming ||
                      (stage_ == Stage::kRefreshing && next_ == Stage::kReading);
-  const bool locks = stage_ == Stage::kLocking && options_.sql_locks && locking_.end.empty();
+  const bool locks = stage_ == Stage::kLocking && !options_.is_second_step;
   if (!reads && !locks) return false;
   KeptLocks kept;
   for (const auto& [number, job] : jobs_) {
@@ -119,7 +119,6 @@ void Transaction::RememberUnlocked(const std::string& key) {
 // An upgraded lock stays, because a rollback to a savepoint would return to its weaker mode.
 void Transaction::UnlockAbsent(const std::vector<std::string>& keys) {
   COT_ASSERT(stage_ == Stage::kOpen);
-  if (!options_.sql_locks) return;
   KeptLocks kept;
   for (const std::string& key : keys) {
     const auto found = locked_.find(key);
@@ -136,7 +135,9 @@ void Transaction::UnlockAbsent(const std::vector<std::string>& keys) {
 
 void Transaction::SendUnlocks(const KeptLocks& kept) {
   constexpr auto kNoMode = static_cast<std::uint32_t>(LockMode::kExclusive) + 1;
-  if (!kept.empty() && options_.sql_locks) ++lock_epoch_;
+  if (kept.empty()) return;
+  COT_ASSERT(!options_.is_second_step);
+  ++lock_epoch_;
   for (const auto& [shard, keys] : kept) {
     Job job{.shard = shard};
     Unlock& unlock = *job.request.mutable_unlock();
@@ -146,11 +147,6 @@ void Transaction::SendUnlocks(const KeptLocks& kept) {
       Unlock::Kept& one = *unlock.add_kept();
       one.set_key(key);
       one.set_mode(mode ? static_cast<std::uint32_t>(*mode) : kNoMode);
-    }
-    // Without epochs, the next Lock must not overtake it.
-    if (!options_.sql_locks) {
-      stage_ = Stage::kUnlocking;
-      ++needed_;
     }
     Send(std::move(job));
   }

@@ -13,7 +13,6 @@ namespace {
 
 class LockWaits : public ::testing::Test {
  protected:
-  LockWaits() { leaders_.sql_locks = true; }
   void TearDown() override { active_mutant = Mutant::kNone; }
 
   /// Returns the request, which has not been delivered.
@@ -76,17 +75,6 @@ TEST_F(LockWaits, ALateCancellationLeavesTheNextLock) {
     leaders_.Serve(0, late);
     EXPECT_EQ(leaders_.Commit(waiter), mutant == Mutant::kNone ? Fate::kCommitted : Fate::kRestart);
   }
-}
-
-// Claim: older leaders know no epochs, so the whole transaction ends.
-TEST_F(LockWaits, Version11CannotCancel) {
-  leaders_.sql_locks = false;
-  Transaction& waiter = leaders_.Begin();
-  waiter.SetLockPolicy({.only_absent = true});
-  EXPECT_FALSE(BeginLock(waiter, "a").lock().has_only_absent());
-  EXPECT_TRUE(waiter.Interrupt());
-  EXPECT_EQ(waiter.fate(), Fate::kRestart);
-  EXPECT_EQ(waiter.TakeCalls().at(0).request.unlock().epoch(), 0U);
 }
 
 // Claim: at serializable, a value that was seen under a rolled-back lock allows no write skew.

@@ -28,8 +28,8 @@ Status Transaction::Lock(std::vector<std::string> keys, LockMode mode, IfLocked 
   // A range has the strength of kKeyShare, so it replaces kShared only where that would be refused.
   const std::size_t exact_max =
       mode == LockMode::kKeyShare ? options_.sizes.exact_locks : kLocksMax;
-  const bool as_ranges = options_.key_lists && next_policy_.may_escalate &&
-                         mode <= LockMode::kShared && locks > exact_max;
+  const bool as_ranges =
+      next_policy_.may_escalate && mode <= LockMode::kShared && locks > exact_max;
   // What was locked before the escalation must leave room for the locks that cannot escalate.
   const std::size_t locks_max = kLocksMax + (range_locks_.empty() ? 0 : kLocksMax / 2);
   if (keys.size() > kLocksAtOnceMax || (locks > locks_max && !as_ranges)) {
@@ -39,19 +39,9 @@ Status Transaction::Lock(std::vector<std::string> keys, LockMode mode, IfLocked 
   }
   locking_ = {.keys = std::move(keys), .mode = mode, .if_locked = if_locked, .taken = {}};
   locking_.as_ranges = as_ranges;
-  if (options_.sql_locks) locking_.policy = std::exchange(next_policy_, {});
+  locking_.policy = std::exchange(next_policy_, {});
   LockOn();
   return Ok();
-}
-
-void Transaction::LockSpan(const Span& span, IfLocked if_locked) {
-  COT_ASSERT(stage_ == Stage::kOpen && options_.coordinator != 0 && span.begin() < span.end());
-  locking_ = {.keys = {span.begin()},
-              .mode = LockMode::kExclusive,
-              .if_locked = if_locked,
-              .taken = {},
-              .end = span.end()};
-  LockOn();
 }
 
 std::optional<std::vector<LockedKey>> Transaction::TakeLocked() {
@@ -83,7 +73,6 @@ void Transaction::LockOn() {
                      : locking_.if_locked == IfLocked::kFail ? txn::Lock::FAIL
                                                              : txn::Lock::SKIP);
   lock.set_at(at_);
-  lock.set_end(locking_.end);
   lock.set_as_ranges(locking_.as_ranges);
   ApplyPolicy(lock);
   while (locking_.next < locking_.keys.size() &&
@@ -128,7 +117,7 @@ void Transaction::OnLocked(const Reply& reply) {
   NoteDepartures(reply);
   for (int n = 0; n < reply.items_size(); ++n) {
     const Item& item = reply.items(n);
-    std::string grant = n < reply.keys_size() ? reply.keys(n) : "";  // older leaders name none
+    std::string grant = n < reply.keys_size() ? reply.keys(n) : "";
     if (item.unlocked()) {
       locking_.unlocked.push_back(item.key());
     } else if (locking_.as_ranges) {
@@ -147,7 +136,6 @@ void Transaction::OnLocked(const Reply& reply) {
       taken.value = item.value();
     }
   }
-  if (!locking_.end.empty() && !reply.next().empty()) locking_.keys.push_back(reply.next());
   floor_ = std::max(floor_, reply.at());
   if (options_.isolation == Isolation::kReadCommitted || KeepsSnapshot()) return LockOn();
   MoveTo(reply.at(), Stage::kLocking);

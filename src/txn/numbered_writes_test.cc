@@ -138,7 +138,7 @@ class NumberedWrites {
     } else if (choice < 11) {
       Span span;
       if (choice == 8) span.set_begin(DrawKey());
-      transaction.Flush(span, shard_.Now(), /*numbered=*/true);
+      transaction.Flush(span, shard_.Now());
     } else if (choice == 11) {
       snapshots_.push_back({transaction.Pin(), step, now_});
     } else if (choice == 12 && !snapshots_.empty()) {
@@ -239,7 +239,7 @@ TEST(NumberedWritesModel, AnUndoneIntentGuardsItsKeyUpToTheCommit) {
     Transaction transaction = shard.Begin();
     const std::uint64_t savepoint = transaction.Mark();
     ASSERT_TRUE(transaction.Put("a", "v").has_value());
-    transaction.Flush({}, shard.Now(), /*numbered=*/true);
+    transaction.Flush({}, shard.Now());
     shard.Drive(transaction);
     ASSERT_TRUE(transaction.GoBackSome(savepoint, 1));
     transaction.UndoFlushed(savepoint);
@@ -261,7 +261,7 @@ TEST(NumberedWritesModel, LostVersionsEndTheTransaction) {
   for (char fill = 'a'; fill <= 'f'; ++fill) {
     pins.push_back(transaction.Pin());
     ASSERT_TRUE(transaction.Put("key", std::string(kBytes, fill)).has_value());
-    transaction.Flush({}, shard.Now(), /*numbered=*/true);
+    transaction.Flush({}, shard.Now());
     shard.Drive(transaction);
   }
   EXPECT_LT(shard.store().IntentOn("key").value()->ByteSizeLong(), 4U << 20);

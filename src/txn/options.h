@@ -42,15 +42,11 @@ struct Options {
   clock::HybridTime as_of{};
   /// It takes place no earlier, whatever leaders' clocks say.
   clock::HybridTime not_before{};
-  /// The node that coordinates it. 0: there are nodes that know of no locks, nor of weaker
-  /// isolation.
+  /// The node that coordinates it; 0 only if it does nothing but Inquire.
   std::uint64_t coordinator = 0;
-  /// It tells the leaders of its intents when it has committed. Needs Feature::kBatchedResolution.
-  bool announces_commit = false;
-  bool key_lists = false;       ///< the cluster has Feature::kKeyLists
-  bool sql_locks = false;       ///< the cluster has Feature::kSqlLocks
-  bool span_commits = false;    ///< the cluster has Feature::kSpanCommits
-  bool flushes_blocks = false;  ///< the cluster has Feature::kIngestedRuns
+  /// It has the ID of a prepared transaction. Leaders may remember that one's lock epochs, so its
+  /// lock has none, and cannot be cancelled.
+  bool is_second_step = false;
   /// What is written at once: in a shard for good, and as a piece of something larger.
   struct Sizes {
     std::size_t final_keys = 1000;
@@ -89,7 +85,7 @@ enum class IfLocked : std::uint8_t {
   kSkip,  ///< it takes the other keys (SKIP LOCKED)
 };
 
-/// Details of one request for locks. They have no effect before Feature::kSqlLocks.
+/// Details of one request for locks.
 struct LockPolicy {
   /// Keys that have a value are read and not locked, once no other transaction is changing them.
   bool only_absent = false;
@@ -125,14 +121,14 @@ struct ScanPart {
   std::uint32_t limit = 0;  ///< items; 0: as many as fit, and the rest will be asked for
   bool reverse = false;     ///< from the end on, the last key first
   /// A pushdown.Program for the leader to run; `limit` then counts what it sends. Null: none. Items
-  /// may come all the same (only_values.h). It needs Feature::kScanPrograms.
+  /// may come all the same (only_values.h).
   std::shared_ptr<const std::string> program{};
   /// The rest of the part will be asked for in the same way, so its next page may be fetched early.
   /// Not in reverse.
   bool read_ahead = false;
   /// The leader is to lock the keys that `program` sends (Transaction::UsePageLock). It requires
   /// kReadCommitted, that the keys of the last such page are written by now, and that no other part
-  /// is read together. It needs Feature::kSpanIntents.
+  /// is read together.
   std::optional<LockMode> lock{};
   /// The keys are not needed, so a page may be one item without a key (only_values.h).
   bool only_values = false;

@@ -199,7 +199,6 @@ Reply Combine(const Request& whole, Reply earlier, Reply reply) {
   reply.set_at(std::max(earlier.at(), reply.at()));
   if (earlier.unchecked()) reply.set_unchecked(true);
   if (whole.has_lock()) {
-    while (reply.keys_size() < reply.items_size()) reply.add_keys();  // older leaders name no grant
     earlier.mutable_keys()->MergeFrom(reply.keys());
     reply.mutable_keys()->Swap(earlier.mutable_keys());
     reply.mutable_departures()->MergeFrom(earlier.departures());

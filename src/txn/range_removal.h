@@ -9,7 +9,7 @@
 namespace coterie::txn {
 
 /// A final write of nothing but one removal that has a value removes all keys from the one that it
-/// names to before that value, whatever they are. To be sent once all nodes know version 8.
+/// names to before that value, whatever they are.
 inline Write RemovalOf(Span span) {
   Write write;
   write.set_final(true);

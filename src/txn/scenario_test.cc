@@ -17,22 +17,25 @@ TEST_F(Scenario, WritesOneShardInOneRound) {
   EXPECT_TRUE(transaction_.finished());
 }
 
-TEST_F(Scenario, WritesTwoShardsByIntentsAndARecord) {
+/// It has too many keys for its record to name them.
+struct Unstaged : Scenario {
+  Unstaged() : Scenario({.coordinator = 1, .sizes = {.staged_keys = 1}}) {}
+};
+
+TEST_F(Unstaged, WritesTwoShardsByIntentsAndARecord) {
   ASSERT_TRUE(transaction_.Put("a", "1").has_value());
   ASSERT_TRUE(transaction_.Put("z", "2").has_value());
   transaction_.Commit(clock::HybridTime(30));
   EXPECT_EQ(Calls(), "1: intend a at 0; 2: intend z at 0");
   Answer("1: intend a at 0", At(31));
   Answer("2: intend z at 0", At(35));
-  EXPECT_EQ(Calls(), "1: commit at 35");
+  EXPECT_EQ(Calls(), "1: commit a at 35");
   EXPECT_EQ(transaction_.fate(), Fate::kOpen);
-  Answer("1: commit at 35", Is(COMMITTED, 35));
+  Answer("1: commit a at 35", Is(COMMITTED, 35));
   EXPECT_EQ(transaction_.fate(), Fate::kCommitted);
   EXPECT_EQ(Calls(), "");
   transaction_.Settle();
-  EXPECT_EQ(Calls(), "1: resolve 7 a committed; 2: resolve 7 z committed");
-  Answer("1: resolve 7 a committed", At(0));
-  EXPECT_EQ(Calls(), "");
+  EXPECT_EQ(Calls(), "2: resolve 7 z committed");
   Answer("2: resolve 7 z committed", At(0));
   EXPECT_EQ(Calls(), "1: forget");
   Answer("1: forget", At(0));
@@ -94,7 +97,7 @@ TEST_F(Scenario, EndsWhatADeadCoordinatorLeft) {
 }
 
 // Two transactions that hold what the other wants: the older one goes on.
-TEST_F(Scenario, AnOlderOneEndsAYounger) {
+TEST_F(Unstaged, AnOlderOneEndsAYounger) {
   ASSERT_TRUE(transaction_.Put("a", "1").has_value());
   ASSERT_TRUE(transaction_.Put("z", "2").has_value());
   transaction_.Commit(clock::HybridTime(30));
@@ -152,11 +155,14 @@ TEST_F(Scenario, WritesInPieces) {
     EXPECT_LE(call.request.write().mutations_size(), 250);
     transaction_.Step(call.number, At(31));
   }
-  EXPECT_EQ(Calls(), "1: commit at 31");
-  Answer("1: commit at 31", Is(COMMITTED, 31));
+  calls = transaction_.TakeCalls();
+  ASSERT_EQ(calls.size(), 1u);
+  EXPECT_EQ(calls[0].request.commit().at(), 31u);
+  EXPECT_EQ(calls[0].request.commit().keys_size(), 250);
+  transaction_.Step(calls[0].number, Is(COMMITTED, 31));
   transaction_.Settle();
   calls = transaction_.TakeCalls();
-  ASSERT_EQ(calls.size(), 5u);
+  ASSERT_EQ(calls.size(), 4u);
   for (const Transaction::Call& call : calls) transaction_.Step(call.number, At(0));
   EXPECT_EQ(Calls(), "1: forget");
 }
@@ -246,10 +252,10 @@ TEST_F(OfStatements, UnlocksWhatItGoesBackFrom) {
   EXPECT_TRUE(transaction_.GoBackSome(savepoint, 1));
   EXPECT_TRUE(transaction_.UnlockSome(savepoint));
   EXPECT_EQ(Calls(), "1: unlock 7 a to 0; 2: unlock 7 z to 4");
-  EXPECT_TRUE(transaction_.busy());
+  EXPECT_TRUE(transaction_.is_unlocking());
   Answer("1: unlock 7 a to 0", At(0));
   Answer("2: unlock 7 z to 4", At(0));
-  EXPECT_FALSE(transaction_.busy());
+  EXPECT_FALSE(transaction_.is_unlocking());
   ASSERT_TRUE(transaction_.Put("c", "is").has_value());
   transaction_.Commit(clock::HybridTime(30));
   EXPECT_EQ(Calls(), "1: write c at 30");

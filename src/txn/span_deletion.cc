@@ -22,7 +22,7 @@ bool HaveKeysInCommon(const Span& closed, const Span& other) {
 
 // A span intent hides versions only. Earlier writes of the transaction itself would outlast it.
 bool Transaction::CanDeleteSpans(const std::vector<Span>& spans) const {
-  if (options_.coordinator == 0 || options_.as_of.value != 0 || spans.empty()) return false;
+  if (options_.as_of.value != 0 || spans.empty()) return false;
   if (deletions_.all.size() + spans.size() > kDeletedSpansMax) return false;
   return std::ranges::all_of(spans, [this](const Span& span) {
     const auto buffered = writes_.all().lower_bound(span.begin());

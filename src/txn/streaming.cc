@@ -26,26 +26,23 @@ void Transaction::BeginStream(const std::string& anchor, clock::HybridTime now) 
   owner_.set_anchor(anchor);
   owner_.set_alive(now.value);
   owner_.set_streams(true);
-  owner_.set_in_runs(options_.span_commits);
+  owner_.set_in_runs(true);
   placed_ = true;
 }
 
 bool Transaction::StreamsAtCommit() const {
-  return options_.span_commits && options_.coordinator != 0 && !placed_ &&
-         writes_.all().size() >= kStreamedCommitKeys.value();
+  return !placed_ && writes_.all().size() >= kStreamedCommitKeys.value();
 }
 
-void Transaction::Flush(Span span, clock::HybridTime now, bool numbered) {
+void Transaction::Flush(Span span, clock::HybridTime now) {
   COT_ASSERT(stage_ == Stage::kOpen && options_.coordinator != 0 && (streams() || !placed_));
   const auto first = writes_.all().lower_bound(span.begin());
   if (first == writes_.all().end() || (!span.end().empty() && first->first >= span.end())) return;
   if (!streams()) BeginStream(first->first, now);
   // Intents that are later than all versions of their shard need fewer lookups there.
-  if (owner_.in_runs()) floor_ = std::max(floor_, now.value);
+  floor_ = std::max(floor_, now.value);
   lock_undo_.clear();
   std::ranges::fill(lock_marks_, std::size_t{0});
-  if (!numbered) writes_.LoseSavepoints();
-  numbered_ = numbered;
   BeginFlush(std::move(span), Stage::kOpen);
 }
 
@@ -53,7 +50,7 @@ void Transaction::BeginFlush(Span span, Stage next) {
   stage_ = Stage::kFlushing;
   next_ = next;
   // Nothing reads or rolls back after the last flush.
-  if (next == Stage::kSealing) numbered_ = false;
+  numbered_ = next != Stage::kSealing;
   writes_.BeginDrop(span);
   flushing_ = std::move(span);
   ++flushes_;
@@ -183,7 +180,7 @@ void Transaction::EndStream() {
 void Transaction::SweepSome() {
   std::vector<Span>& spans = stage_ == Stage::kUndoing ? undoing_ : flushed_;
   // The first Resolve in a shard ends all of its runs there, so the other spans then need none.
-  const bool ends_runs = owner_.in_runs() && stage_ != Stage::kUndoing;
+  const bool ends_runs = stage_ != Stage::kUndoing;
   while (needed_ < (ends_runs ? 1 : options_.sizes.pieces) && !spans.empty()) {
     Span& rest = spans.back();
     Job job{.shard = routes_.ShardOf(rest.begin())};

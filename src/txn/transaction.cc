@@ -23,7 +23,7 @@ Transaction::Transaction(Id id, std::shared_ptr<const Routes> routes, Options op
       at_(std::max(options.as_of, options.not_before).value) {
   *owner_.mutable_id() = id_;
   owner_.set_coordinator(options.coordinator);
-  if (options.sql_locks) lock_epoch_ = 1;
+  if (!options.is_second_step) lock_epoch_ = 1;
 }
 
 Status Transaction::Put(std::string key, std::string value) {
@@ -118,7 +118,6 @@ void Transaction::Step(std::uint64_t call, const Reply& reply) {
   if (ask == Request::kUnlock && job.then) return Send(std::move(*job.then));
   if (ask == Request::kUnlock) {
     if (job.request.unlock().epoch() != 0) return;  // no stage waits for it
-    if (stage_ == Stage::kUnlocking && IsLast()) stage_ = Stage::kOpen;
     if (stage_ != Stage::kFlushing) return;
     --needed_;
     return FlushSome();
@@ -169,7 +168,7 @@ void Transaction::Lost(std::uint64_t call, Outcome outcome) {
 void Transaction::End(Fate fate) {
   const bool staged = placed_ && staged_at_ != 0 && !COT_TXN_MUTANT(kLeaveStaged);
   if (fate == Fate::kRestart && staged) return Retract();
-  if (stage_ == Stage::kLocking && options_.sql_locks) ++lock_epoch_;
+  if (stage_ == Stage::kLocking && !options_.is_second_step) ++lock_epoch_;
   fate_ = fate;
   stage_ = Stage::kOver;
   jobs_.clear();
@@ -188,8 +187,7 @@ void Transaction::End(Fate fate) {
 }
 
 void Transaction::UnlockAll() {
-  const bool announces = options_.announces_commit && fate_ == Fate::kCommitted && placed_ &&
-                         !streams() && !IsPrepared(owner_);
+  const bool announces = fate_ == Fate::kCommitted && placed_ && !streams() && !IsPrepared(owner_);
   std::map<ShardId, Job> unlocks;
   for (const ShardId shard : std::exchange(lock_shards_, {})) unlocks.try_emplace(shard);
   // Where it holds no lock, the message is worth sending only if intents are being waited for.

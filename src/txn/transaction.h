@@ -63,9 +63,7 @@ class Transaction {
   std::vector<ScanPage> TakePages();
   ScanPage TakePage() { return std::move(TakePages().front()); }
   /// Whether so many keys are to be read by ReadKeys.
-  bool ReadsAsList(std::size_t entries) const {
-    return options_.key_lists && entries >= options_.sizes.list_entries;
-  }
+  bool ReadsAsList(std::size_t entries) const { return entries >= options_.sizes.list_entries; }
   /// As Read, of single keys in any order. TakeValues then has a value for each.
   void ReadKeys(std::vector<std::string> keys, clock::HybridTime now);
   std::vector<std::optional<std::string>> TakeValues();
@@ -78,10 +76,9 @@ class Transaction {
   /// Those that it has now, in key order, with what they hold; nullopt: others have some, and it
   /// was not to wait.
   std::optional<std::vector<LockedKey>> TakeLocked();
-  /// Until it is reset, locks are meant for these rows. Needs Feature::kMovedRows.
+  /// Until it is reset, locks are meant for these rows.
   void TrackRows(std::shared_ptr<TrackedRows> rows) { tracked_ = std::move(rows); }
-  /// While it is on, leaders may grant locks for writing without confirming that they lead. Needs
-  /// Feature::kConditionalWrites.
+  /// While it is on, leaders may grant locks for writing without confirming that they lead.
   void DeferLockConfirmation(bool defers) { defers_confirmation_ = defers; }
   bool has_unconfirmed_locks() const { return !unconfirmed_.empty(); }
   /// It restarts unless the present leaders hold those locks.
@@ -89,11 +86,10 @@ class Transaction {
   /// Errors: as Writes::Set; kInvalidArgument: it reads the past.
   Status Put(std::string key, std::string value);
   Status Remove(std::string key);
-  /// As Remove, and records what has become of the key's row. Needs Feature::kMovedRows.
+  /// As Remove, and records what has become of the key's row.
   Status RemoveRow(std::string key, Departure::Kind kind, std::string_view destination);
-  /// As Put, but it restarts if the key has a value when the write reaches its shard. Needs
-  /// Feature::kConditionalWrites. Requires: it does not stream. Errors: as Put; kContended: it has
-  /// put the key itself.
+  /// As Put, but it restarts if the key has a value when the write reaches its shard.
+  /// Requires: it does not stream. Errors: as Put; kContended: it has put the key itself.
   Status PutIfAbsent(std::string key, std::string value);
   /// The key for which PutIfAbsent has failed, or has made it restart; else "".
   const std::string& existing_key() const { return existing_key_; }
@@ -121,8 +117,8 @@ class Transaction {
   /// Releases some of what it has locked since. False: there is more.
   bool UnlockSome(std::uint64_t savepoint);
   /// At any level, its commit fails if another transaction writes in `span` after `upto` and before
-  /// that commit. A commit by `upto` costs no more; only that needs version 11. It has no effect on
-  /// a transaction without writes, and must not be followed by Announce or Prepare.
+  /// that commit. A commit by `upto` costs no more. It has no effect on a transaction without
+  /// writes, and must not be followed by Announce or Prepare.
   void Guard(Span span, clock::HybridTime upto);
   /// `now`: by the coordinator's clock.
   void Commit(clock::HybridTime now);
@@ -136,7 +132,7 @@ class Transaction {
   /// Applies to the next Lock.
   void SetLockPolicy(LockPolicy policy) { next_policy_ = policy; }
   /// It belongs to a SQL session, and those find the deadlocks among themselves.
-  void SetInSession(bool in_session) { in_session_ = in_session && options_.sql_locks; }
+  void SetInSession(bool in_session) { in_session_ = in_session; }
   bool is_in_session() const { return in_session_; }
   /// Gives up the read or the Lock that is under way, and stays open. False: it cannot.
   bool Cancel();
@@ -149,12 +145,11 @@ class Transaction {
   /// Whether a shard has yet to answer a release of single locks. That does not make it busy.
   bool is_unlocking() const;
 
-  // Large transactions: see README.md. They need version 10.
+  // Large transactions: see README.md.
 
   /// Sends the writes within `span` to their shards as intents, and forgets them and their locks.
-  /// From then on it must Beat, and cannot be prepared. `numbered` needs version 11. Without it,
-  /// existing savepoints are lost, and existing snapshots may see the writes.
-  void Flush(Span span, clock::HybridTime now, bool numbered = false);
+  /// From then on it must Beat, and cannot be prepared.
+  void Flush(Span span, clock::HybridTime now);
   /// Begins a flush of so many keys within `span` that its owner sends as sorted blocks, and
   /// returns the intent that each is to become (ingesting.cc). Requires: it has not written those
   /// keys.
@@ -162,17 +157,12 @@ class Transaction {
   /// A shard has stored some of them at `at`.
   void OnIngested(std::uint64_t at) { commit_at_ = std::max(commit_at_, at); }
   bool streams() const { return owner_.streams(); }
-  bool flushes_blocks() const { return options_.flushes_blocks; }
   std::size_t flushed_keys() const { return flushed_keys_; }
   std::size_t locked_keys() const { return locked_.size(); }
   /// Of the spans that it has read, about.
   std::size_t read_bytes() const { return read_bytes_; }
-  /// Keeps new writers out of `span`, whose end is not "", and reads at the present time from then
-  /// on. With kFail, TakeLocked answers nullopt while earlier writers are still there; kSkip
-  /// ignores them. The lock may be lost unnoticed: it only makes conflicts rare.
-  void LockSpan(const Span& span, IfLocked if_locked);
 
-  // span_deletion.cc and page_locking.cc: see README.md. They need Feature::kSpanIntents.
+  // span_deletion.cc and page_locking.cc: see README.md.
 
   /// False: it has written in one of the spans, or has deleted too many.
   bool CanDeleteSpans(const std::vector<Span>& spans) const;
@@ -184,7 +174,7 @@ class Transaction {
   /// As UndoFlushed, of those deletions. Their keys are free again.
   void UndoSpanDeletions(std::uint64_t savepoint);
   /// Forgets the last locked page, and goes on at `isolation`. If that is another level, it must be
-  /// serializable, and have neither written nor locked. This needs no feature.
+  /// serializable, and have neither written nor locked.
   void BeginLargeWrite(Isolation isolation);
   /// Whether a key of the last page (ScanPart::lock) is locked, and is as it was read. If so, it
   /// must be the next one that is used or written.
@@ -292,7 +282,6 @@ class Transaction {
     kComparing,
     kInquiring,
     kLocking,
-    kUnlocking,
     kConfirming,
     kRefreshing,
     kFinal,     ///< all writes are in one shard, and were sent there
@@ -591,7 +580,6 @@ class Transaction {
     LockPolicy policy{};
     std::vector<std::string> unlocked{};  // read by the last request
     std::vector<LockedKey> taken;
-    std::string end{};  // of a span lock; its keys are where the span begins in each shard
   };
   Locking locking_;
   LockPolicy next_policy_;

@@ -47,8 +47,7 @@ TEST_F(Scenario, EndsWhatWasPreparedAndRolledBack) {
 }
 
 struct TwoSteps : Locking {
-  explicit TwoSteps(Isolation level = Isolation::kReadCommitted)
-      : Locking({.isolation = level, .coordinator = 1}) {}
+  TwoSteps() : Locking({.isolation = Isolation::kReadCommitted, .coordinator = 1}) {}
 };
 
 TEST_F(TwoSteps, TheFirstLeavesIntents) {
@@ -70,8 +69,8 @@ TEST_F(TwoSteps, TheFirstLeavesIntents) {
   EXPECT_TRUE(transaction_.finished());
 }
 
-struct SecondStep : TwoSteps {
-  SecondStep() : TwoSteps(Isolation::kSerializable) {}
+struct SecondStep : Locking {
+  SecondStep() : Locking({.coordinator = 1, .is_second_step = true}) {}
 };
 
 // One command decides, and so there is nothing that could be half done.

@@ -113,12 +113,11 @@ std::uint64_t Writes::Mark() {
 
 void Writes::KeepMarks(std::size_t count) {
   for (; marks_.size() > count; marks_.pop_back()) Unpin(marks_.back());
-  lost_marks_ = std::min(lost_marks_, marks_.size());
   if (marks_.empty()) undo_.clear();
 }
 
 bool Writes::GoBackSome(std::uint64_t savepoint, std::size_t steps) {
-  COT_ASSERT(savepoint < marks_.size() && CanGoBack(savepoint));
+  COT_ASSERT(savepoint < marks_.size());
   const std::uint64_t from = COT_TXN_MUTANT(kKeepWrites) ? UINT64_MAX : marks_[savepoint];
   for (; !undo_.empty() && undo_.back().number >= from; undo_.pop_back()) {
     if (steps-- == 0) return false;

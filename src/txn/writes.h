@@ -63,7 +63,6 @@ class Writes {
   /// The number that each savepoint has pinned.
   const std::vector<std::uint64_t>& marks() const { return marks_; }
   /// Undoes at most `steps` writes; true: it is at the savepoint, and those after that are gone.
-  /// Requires: CanGoBack.
   bool GoBackSome(std::uint64_t savepoint, std::size_t steps);
   /// Nobody goes back to it any more, or to those after it.
   void Release(std::uint64_t savepoint);
@@ -72,11 +71,6 @@ class Writes {
   void BeginDrop(const Span& span);
   /// Forgets writes that were sent to a shard. Requires: BeginDrop of a span that has them.
   Map::const_iterator Drop(Map::const_iterator first, Map::const_iterator last);
-  /// No savepoint that exists now can be gone back to.
-  void LoseSavepoints() { lost_marks_ = marks_.size(); }
-  bool CanGoBack(std::uint64_t savepoint) const { return savepoint >= lost_marks_; }
-  /// Whether there is a savepoint that can be gone back to.
-  bool has_savepoint() const { return marks_.size() > lost_marks_; }
 
   /// Forgets the first so many, when the transaction is over.
   void DropFirst(std::size_t keys);
@@ -100,7 +94,6 @@ class Writes {
   std::vector<std::uint64_t> pins_;
   std::vector<std::uint64_t> marks_;
   std::deque<Undo> undo_;       // since the first savepoint, by ascending number
-  std::size_t lost_marks_ = 0;  // the first ones: writes since then were flushed without numbers
 };
 
 }  // namespace coterie::txn

@@ -12,7 +12,7 @@
 #include "base/varint_reader.h"
 
 // A Read whose program is a WrittenQuery asks the leader where its span was written since a backup
-// (model/ranges/README.md, "Written spans"). It needs Feature::kHistoryHolds. Pure.
+// (model/ranges/README.md, "Written spans"). Pure.
 namespace coterie::txn {
 
 struct KeySpan {

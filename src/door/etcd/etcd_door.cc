@@ -117,7 +117,6 @@ std::unique_ptr<Door> NewDoor(const Host& host) {
   if (host.lanes != nullptr) options.refresh_metrics = [&host] { return host.lanes->Refresh(); };
   options.access = &host.access;
   options.forwarder = std::make_shared<Forwarder>(host);
-  options.active_version = [&host] { return host.control.map()->active_version; };
   options.strangers = host.config.security.AnswersStrangers(
       node::AddressOf(host.config.listen, kName).host, /*nodes=*/false);
   options.tls =

@@ -68,8 +68,6 @@ struct EtcdDoorOptions {
   std::function<std::string()> metrics;
   /// Fetches what the other reactors have counted. May be empty.
   std::function<runtime::Task<void>()> refresh_metrics;
-  /// The cluster's active version. Empty: commands are proposed as the first version has them.
-  std::function<std::uint32_t()> active_version;
   /// Takes calls to a voter while this node is a map follower. Null: it never is one.
   std::shared_ptr<Forwarder> forwarder;
 };

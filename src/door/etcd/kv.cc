@@ -5,7 +5,6 @@
 
 #include <utility>
 
-#include "base/feature.h"
 #include "door/etcd/answer_memory.h"
 #include "door/etcd/read_level.h"
 #include "door/etcd/services.h"
@@ -105,10 +104,7 @@ Task<GrpcReply> Txn(Shared& shared, const GrpcContext& context, std::string byte
   if (bytes.size() > shared.options.request_bytes_max)
     return Ready(Refuse(EtcdError::kRequestTooLarge));
   std::string command = kv::EncodeTxn(bytes);
-  const auto& version = shared.options.active_version;
-  if (version && HasFeature(version(), Feature::kCommandOptions)) {
-    kv::AppendOptions(command, {.pausable = true, .term = {}});
-  }
+  kv::AppendOptions(command, {.pausable = true, .term = {}});
   if (MayReturnMuch(request)) {
     return ProposeReserved<etcdserverpb::TxnResponse>(
         &shared, &context, std::move(command), std::make_unique<etcdserverpb::TxnRequest>(request));

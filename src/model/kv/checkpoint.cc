@@ -48,7 +48,7 @@ class CheckpointBudget {
 bool MayOverwrite(const StoreState& state) {
   const bool etcd_history_purged =
       state.redis.since == 1 || state.purge.finished >= state.redis.since;
-  return state.resident_format && etcd_history_purged && IsSettled(state) &&
+  return etcd_history_purged && IsSettled(state) &&
          (OldestPin(state) >= state.meta.revision || COT_KV_MUTANT(kOverwritePinned));
 }
 

@@ -12,7 +12,7 @@
 
 namespace coterie::kv {
 
-bool MayClear(const Store& store) { return HasResidentFormat(store) && !KeepsHistory(store); }
+bool MayClear(const Store& store) { return !KeepsHistory(store); }
 
 std::string EncodeClear(const KeyRanges& kept, std::string_view minitransaction) {
   std::string body(1, kClearKind);

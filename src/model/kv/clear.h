@@ -11,8 +11,8 @@ namespace coterie::kv {
 
 class Store;
 
-/// Whether the cluster knows the command, and the store keeps no history. With history the command
-/// does nothing, and answers that it has not succeeded.
+/// Whether the store keeps no history. With history the command does nothing, and answers
+/// that it has not succeeded.
 bool MayClear(const Store& store);
 
 /// The command that checks the comparisons of `minitransaction`, deletes all records outside

@@ -14,7 +14,7 @@ namespace coterie::kv {
 std::string EncodePut(std::string_view serialized_put_request);
 std::string EncodeDeleteRange(std::string_view serialized_delete_range_request);
 std::string EncodeTxn(std::string_view serialized_txn_request);
-/// A txn whose puts are part of a deletion. Requires: Feature::kReclaimingWrites is active.
+/// A txn whose puts are part of a deletion.
 std::string EncodeReclaimingTxn(std::string_view request);
 std::string EncodeCompaction(std::string_view serialized_compaction_request);
 /// The request must hold the chosen id and the raised TTL.

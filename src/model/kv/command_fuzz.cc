@@ -57,7 +57,6 @@ void ApplyAll(std::string_view input) {
   const std::size_t together = 1 + static_cast<unsigned char>(input.front()) % 4;
   input.remove_prefix(1);
   Kv kv;
-  if (together % 2 == 0) UseResidentFormat(kv.store);
   const auto watcher = kv.Watch(kAll, kAll, 1);
   while (!input.empty()) {
     std::vector<model::StateMachine::Command> commands;

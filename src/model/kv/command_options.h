@@ -10,8 +10,7 @@ namespace coterie::kv {
 
 /// Options of a txn or a minitransaction. They follow the operation as fields 10 to 12 of Command.
 struct CommandOptions {
-  /// Any range deletion of the txn may span several Apply calls, not only its first operation. An
-  /// older replica could not finish such a txn from a snapshot taken in the middle of it.
+  /// Any range deletion of the txn may span several Apply calls, not only its first operation.
   bool pausable = false;
   /// The command does nothing and answers `succeeded = false` unless its log entry has this term.
   /// Its comparisons then cannot match revisions that a new primary has reused. 0: any term.

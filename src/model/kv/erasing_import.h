@@ -9,7 +9,7 @@
 
 // Begins an import (import.h) in a store of the etcd model that has been written to. The store is
 // first frozen, so that the restore can copy every acknowledged write elsewhere, and then erased.
-// The revision never falls. Requires Feature::kStagedRestores.
+// The revision never falls.
 namespace coterie::kv {
 
 /// A watcher may start at the compacted revision, so it takes a step of two to cancel all of them.

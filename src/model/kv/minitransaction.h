@@ -10,12 +10,12 @@
 // A minitransaction [Sinfonia §3.2] as a command of the log: if all keys that it compares are as
 // they were, everything that it writes happens, else nothing. A Txn with a comparison of
 // mod_revision, a put or a deletion for each key answers and leaves the same, and costs several
-// times as much to write, read and check. Nodes below version 7 do not know it.
+// times as much to write, read and check.
 namespace coterie::kv {
 
 /// One key of it.
 struct MiniItem {
-  /// kSpliced is only for effects and staged transactions, from version 12 on.
+  /// kSpliced is only for effects and staged transactions.
   enum Fate : std::uint8_t { kKept, kPut, kDeleted, kSpliced };
 
   std::string_view key;
@@ -23,7 +23,7 @@ struct MiniItem {
   bool absent = false;               ///< it was not there when the transaction was decided
   Fate fate = kKept;
   std::string_view value;  ///< of a put, or the splices
-  /// Only in effects, from version 12 on: the live version that it replaces, so that a replica need
+  /// Only in effects: the live version that it replaces, so that a replica need
   /// not read it.
   std::optional<Head> replaced = {};
 };
@@ -47,8 +47,7 @@ struct Minitransaction {
   std::string_view items;
 };
 std::string EncodeMinitransaction(const Minitransaction& transaction);
-/// Makes an encoded one's events go together; leaves any other command alone. Nodes below version 8
-/// do not know such.
+/// Makes an encoded one's events go together; leaves any other command alone.
 void PutEventsTogether(std::string& command);
 /// nullopt: the command is another. Views are into `command`.
 std::optional<Minitransaction> DecodeMinitransaction(std::string_view command);

@@ -111,8 +111,6 @@ std::optional<Effects> DecodeEffects(std::string_view command) {
 }
 
 bool HasRedisModel(const Store& store) { return RangeReader::StateOf(store).redis_model(); }
-void UseResidentFormat(Store& store) { RangeReader::StateOf(store).resident_format = true; }
-bool HasResidentFormat(const Store& store) { return RangeReader::StateOf(store).resident_format; }
 bool KeepsHistory(const Store& store) { return RangeReader::StateOf(store).keeps_history(); }
 std::uint64_t AppliedPuts(const Store& store) { return RangeReader::StateOf(store).applied_puts; }
 

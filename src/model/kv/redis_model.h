@@ -19,14 +19,9 @@ class Store;
 
 /// The command that gives a store the Redis model. An empty store also gets a complete
 /// LayoutRecord, and stays at revision 1. It is refused while the store has leases or is being
-/// restored. Requires: Feature::kRedisModel is active.
+/// restored.
 std::string EncodeSwitchToRedisModel();
 bool HasRedisModel(const Store& store);
-/// Tells a store that Feature::kRedisResidentRecords is active, so that its checkpoints need no
-/// versions. It is not stored.
-void UseResidentFormat(Store& store);
-/// Whether that was called, so that the effects of version 12 may be proposed.
-bool HasResidentFormat(const Store& store);
 
 /// The letter X of a record whose name begins with "\0redis/X/"; '\0' for any other.
 char SectionOf(std::string_view record);
@@ -83,7 +78,7 @@ struct Effects {
   /// The effects that must have been applied last; 0: `after_revision` was committed when it was
   /// read. A revision that is only expected may turn out to be that of another write.
   std::uint64_t after_id = 0;
-  /// See AppendItem; each record once. In order before version 12, and while there is history.
+  /// See AppendItem; each record once. In order while there is history.
   std::string_view items;
 };
 std::string EncodeEffects(const Effects& effects);

@@ -142,19 +142,21 @@ Writes NumberedWrites(int count, const std::optional<std::string>& value) {
   return writes;
 }
 
-TEST(RedisModel, CheckpointsOfVersion12LeaveNothingToPurge) {
+TEST(RedisModel, CheckpointsLeaveNothingToPurgeUnlessARevisionIsPinned) {
   RedisKv kv;
   RedisKv versioned;
-  for (const char* const value : {"of version 11", "first", "second"}) {
+  const auto first_revision = PinRevision(versioned.store);
+  auto pin = PinRevision(kv.store);
+  for (const char* const value : {"beside a pin", "first", "second"}) {
     kv.Write(NumberedWrites(100, value));
     versioned.Write(NumberedWrites(100, value));
     while (CheckpointSome(kv.store, 30).value()) {
     }
     EXPECT_EQ(RecordsInSpace(kv.engine, 'k'), 101U);
-    EXPECT_EQ(RecordsInSpace(kv.engine, 'g') == 0, HasResidentFormat(kv.store));
+    EXPECT_EQ(RecordsInSpace(kv.engine, 'g') == 0, pin == nullptr);
+    pin.reset();
     kv.Reload();
     EXPECT_EQ(kv.store.HashKv(0)->hash, versioned.store.HashKv(0)->hash);
-    UseResidentFormat(kv.store);
   }
 }
 
@@ -206,7 +208,6 @@ TEST(RedisModel, AScanDoesNotPassRecordsThatAreDeletedInMemory) {
 
 TEST(RedisModel, ClearingReadsOnlyWhatItKeeps) {
   RedisKv kv;
-  UseResidentFormat(kv.store);
   kv.Write(NumberedWrites(1000, "v"));
   ASSERT_TRUE(kv.store.Checkpoint());
   kv.Reload();

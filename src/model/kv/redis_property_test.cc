@@ -343,8 +343,6 @@ class RedisModelRun {
     log_.EndHistory();
     COT_TRY(Open());
     for (int crashes = 0; store_->applied().value < log_.entries.size();) {
-      const bool upgraded = store_->applied().value >= log_.upgraded_at;
-      if (upgraded) UseResidentFormat(*store_);
       COT_TRY(ApplySome());
       if (random_.Chance(0.3)) COT_TRY(engine_.Land());
       COT_TRY(ChangeMemory());
@@ -515,7 +513,6 @@ class RedisModelRun {
     for (const auto& [record, value] : engine_.content()) {
       const auto name = layout::ParseKeyRecord(record);
       if (!name) continue;
-      COT_TRY(Require(name->revision != 0 || log_.upgraded_at != SIZE_MAX, "the format"));
       const std::string key(layout::UserKey(name->prefix, scratch).value());
       if (key == redis::ordered::LayoutRecord()) continue;
       COT_TRY(

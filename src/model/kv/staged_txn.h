@@ -37,7 +37,7 @@ std::string EncodeStaged(const StagedCommand& staged);
 /// nullopt: the command is another. Views are into `command`.
 std::optional<StagedCommand> DecodeStaged(std::string_view command);
 
-/// The value of a staged kSpliced item, in the Redis model from version 12 on.
+/// The value of a staged kSpliced item, in the Redis model.
 struct Patch {
   /// The key whose value before the transaction is spliced; empty: the item's own.
   std::string_view base;

@@ -116,7 +116,6 @@ struct StoreState {
   std::list<ClearedRecords> cleared;     ///< the oldest first
   Revision cleared_at = 0;               ///< the last clear since the store was loaded
   UndoLists* undo = nullptr;             ///< of the leader, while it has drafts in `table`
-  bool resident_format = false;          ///< see UseResidentFormat
   StoredForms forms;
   LogIndex checkpoint_requested;
   std::string read_value;  ///< what ReadRecord has returned, unless that was resident

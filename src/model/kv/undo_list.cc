@@ -52,13 +52,13 @@ std::string SpliceBetween(std::string_view before, std::string_view after) {
   return splice;
 }
 
-void AppendDraft(std::string& items, Draft& draft, bool resident_format) {
+void AppendDraft(std::string& items, Draft& draft) {
   const auto before = ValueBefore(draft);
   MiniItem item{.key = draft.record->key(),
                 .absent = !before,
                 .fate = draft.live ? MiniItem::kPut : MiniItem::kDeleted,
                 .value = draft.value};
-  if (resident_format && before) {
+  if (before) {
     if (draft.splices.empty() && draft.value.size() >= kComparedValueBytesMin.value()) {
       draft.splices = SpliceBetween(*before, draft.value);
     }
@@ -112,18 +112,17 @@ bool UndoLists::Open(const Store& store, std::uint64_t id, Term term) {
 
 std::string UndoLists::Close(std::string_view receipt) {
   List& list = *std::exchange(open_, nullptr);
-  const bool resident_format = state_->resident_format;
   if (list.writes < list.drafts.size()) {
     std::erase_if(list.drafts, [](const auto& draft) { return draft->record == nullptr; });
     list.ordered = 0;
   }
-  if (!resident_format || state_->keeps_history()) {  // version 11 and feeds need them in order
+  if (state_->keeps_history()) {  // feeds need them in order
     std::ranges::sort(list.drafts, {}, [](const auto& draft) { return draft->record->key(); });
     list.ordered = 0;
   }
   std::string items;
   items.reserve(list.bytes + (kItemHeadBytes * list.writes));
-  for (const auto& draft : list.drafts) AppendDraft(items, *draft, resident_format);
+  for (const auto& draft : list.drafts) AppendDraft(items, *draft);
   std::string command = EncodeEffects({.id = list.id,
                                        .after_revision = list.after_revision,
                                        .after_id = list.after_id,

@@ -12,7 +12,7 @@
 #include "model/kv/resident_table.h"
 #include "storage/engine.h"
 
-// From version 12 on, a checkpoint normally overwrites one engine record for each key. That record
+// A checkpoint normally overwrites one engine record for each key. That record
 // is named like a version of revision 0, so it sorts behind any versions that are written later,
 // and its value begins with its true revision.
 namespace coterie::kv {

@@ -41,10 +41,6 @@ std::string SignedBytes(const Request& request) {
 
 }  // namespace
 
-bool IsNew(const Request& request) {
-  return request.op > Op::kForbid || request.client.size() > security::kPublicKeyBytes;
-}
-
 std::string Encode(const std::vector<Step>& steps) {
   std::string out;
   for (const Step& step : steps) {

@@ -32,8 +32,6 @@ enum class Op : std::uint8_t {
   /// The changes after number `key`, in decimal ("": those that are to come): a Changes.
   kFollow = 10,
 };
-/// Whether nodes of earlier versions take it for no request.
-bool IsNew(const struct Request& request);
 
 /// A part of a small transaction.
 struct Step {

@@ -141,8 +141,7 @@ Result<Gate::Decision> Gate::Decide(const txn::Request& request, HybridTime now)
     }
     case txn::Request::kLock: {
       const Lookups::Batched batched = store_.Batched(request);
-      return request.lock().end().empty() ? DecideKeyLocks(request.lock(), now)
-                                          : DecideSpanLock(request.lock(), now);
+      return DecideKeyLocks(request.lock(), now);
     }
     case txn::Request::kCheck:
       return Decide(request.check());
@@ -255,11 +254,6 @@ Result<Gate::Decision> Gate::Decide(const txn::Write& write, HybridTime now) {
   if (unmet) return std::move(*unmet);
   const std::uint64_t wanted = write.at() == 0 ? now.value : write.at();
   for (const txn::Mutation& mutation : write.mutations()) {
-    // If it waited it might hold what the span's holder needs to commit, and would be outdated
-    // then.
-    if (locks_.SpanInTheWay(mutation.key(), write.owner()) != nullptr) {
-      return Refused(txn::Reply::CHANGED);
-    }
     const bool takes_row = mutation.removed() || !mutation.departures().empty();
     const txn::LockMode mode = takes_row ? txn::LockMode::kExclusive : txn::LockMode::kNoKeyUpdate;
     const txn::Owner* const range =
@@ -384,10 +378,7 @@ Result<std::optional<Gate::Decision>> Gate::FindFreeKeys(const txn::Lock& lock, 
   const txn::LockMode mode = ModeOf(lock);
   for (const std::string& key : lock.keys()) {
     if (IsUnsettled(key, UINT64_MAX)) return Decision{.what = Do::kWait};
-    const Locks::SpanLock* const span = locks_.SpanInTheWay(key, lock.owner());
-    if (span != nullptr && waits) return WaitFor(span->span.begin(), span->who);
-    const txn::Owner* in_the_way =
-        span != nullptr ? &span->who : locks_.InTheWay(key, id, mode, now, lock.queue());
+    const txn::Owner* in_the_way = locks_.InTheWay(key, id, mode, now, lock.queue());
     std::optional<txn::Intent> intent;
     if (in_the_way == nullptr || lock.owner().streams()) {
       COT_ASSIGN(intent, store_.IntentOn(key));
@@ -476,30 +467,6 @@ Status Gate::Grant(const txn::Lock& lock, const std::string& key, HybridTime now
   item.set_own(own.has_value());
   reply.set_at(std::max(reply.at(), item.since() + 1));
   return Ok();
-}
-
-// It never waits for others, so it is part of no deadlock while it is being taken.
-Result<Gate::Decision> Gate::DecideSpanLock(const txn::Lock& lock, HybridTime now) {
-  if (lock.keys_size() != 1 || lock.keys(0) >= lock.end()) {
-    return Fail(ErrorCode::kMalformed, "a span lock");
-  }
-  txn::Span span;
-  span.set_begin(lock.keys(0));
-  span.set_end(std::string(txn::FirstEnd(lock.end(), store_.end())));
-  const txn::Id& id = lock.owner().id();
-  bool busy = !locks_.TakeSpan(span, lock.owner()) || locks_.HasOthersIn(span, id) ||
-              IsUnsettled(span, UINT64_MAX);
-  COT_ASSIGN(const std::string first, store_.FirstIntentIn(span));
-  if (!first.empty()) {
-    COT_ASSIGN(const auto intent, store_.IntentOn(first));
-    const bool others = intent && !txn::IsSame(intent->owner().id(), id);
-    busy = busy || (others && !txn::IsPrepared(intent->owner()));
-  }
-  if (busy && lock.if_locked() != txn::Lock::SKIP) return Refused(txn::Reply::LOCKED);
-  Decision decision;
-  decision.reply.set_at(now.value);
-  if (span.end() != lock.end()) decision.reply.set_next(span.end());
-  return decision;
 }
 
 Result<bool> Gate::Holds(const txn::Item& item, const txn::Id& id) const {

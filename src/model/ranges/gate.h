@@ -95,7 +95,6 @@ class Gate {
                                                txn::Reply& reply);
   /// Adds a key to the answer to a Lock.
   Status Grant(const txn::Lock& lock, const std::string& key, HybridTime now, txn::Reply& reply);
-  Result<Decision> DecideSpanLock(const txn::Lock& lock, HybridTime now);
   Result<Decision> Decide(const txn::Check& check);
   Result<Decision> Decide(const txn::Prove& prove);
   Decision Decide(const txn::Close& close);

@@ -61,7 +61,7 @@ Result<bool> Gate::IsFreeForPage(const std::string& key, const txn::PageLock& lo
   const txn::Id& id = lock.owner().id();
   const bool removes = static_cast<txn::LockMode>(lock.mode()) == txn::LockMode::kExclusive;
   if (removes && locks_.RangeInTheWay(key, id) != nullptr) return false;
-  if (IsUnsettled(key, UINT64_MAX) || locks_.SpanInTheWay(key, lock.owner()) != nullptr ||
+  if (IsUnsettled(key, UINT64_MAX) ||
       locks_.InTheWay(key, id, static_cast<txn::LockMode>(lock.mode()), now) != nullptr) {
     return false;
   }
@@ -86,14 +86,11 @@ Status Gate::LockPage(const txn::Read& read, HybridTime now, txn::Reply& reply) 
   span.set_begin(*keys.begin());
   span.set_end(*keys.rbegin() + '\0');
   COT_ASSIGN(const std::string first_intent, store_.FirstIntentIn(span));
-  const auto is_in_span_lock = [&](const std::string& key) {
-    return locks_.SpanInTheWay(key, lock.owner()) != nullptr;
-  };
   reply.set_page_locked(true);
   // Without newer versions, intents or conflicting locks, no key needs a lookup.
   if (store_.newest().value <= reply.at() && first_intent.empty() &&
       store_.span_intents().empty() && !IsUnsettled(span, UINT64_MAX) &&
-      !locks_.HasOthersIn(span, lock.owner().id()) && std::ranges::none_of(keys, is_in_span_lock)) {
+      !locks_.HasOthersIn(span, lock.owner().id())) {
     auto& owned = *all.mutable_lock()->mutable_keys();
     locks_.pages().Take(
         lock, {std::make_move_iterator(owned.begin()), std::make_move_iterator(owned.end())});

@@ -206,7 +206,7 @@ Result<Gate::Decision> Gate::DecideIngest(const txn::Request& request, HybridTim
   COT_ASSIGN(const bool has_records, HoldsRecords(store_, span));
   if ((has_records && !COT_TXN_MUTANT(kIngestOverRecords)) ||
       store_.tombstones().Any(span, sent, HybridTime(UINT64_MAX)) ||
-      locks_.HasOthersIn(span, owner.id()) || locks_.SpanInTheWay(span.begin(), owner) != nullptr) {
+      locks_.HasOthersIn(span, owner.id())) {
     return Decision{.reply = IngestReply(txn::Reply::CHANGED)};
   }
   // No read of this shard has a later timestamp.

@@ -488,7 +488,7 @@ class BlockFlushHistory {
                           : transaction.Put(key, rows[key]));
       if (removes) rows.erase(key);
     }
-    transaction.Flush({}, Tick(), /*numbered=*/true);
+    transaction.Flush({}, Tick());
     Deliver(transaction);
     return keys;
   }
@@ -501,8 +501,6 @@ class BlockFlushHistory {
         {.isolation = txn::Isolation::kSnapshot,
          .not_before = Tick(),
          .coordinator = 1,
-         .span_commits = true,
-         .flushes_blocks = true,
          .sizes = {.piece_keys = 2, .block_keys = 2, .block_prefix_bytes = 0}});
     const std::string changed = random_.Chance(0.7) ? DrawKey() : "";
     if (!changed.empty()) Noted(shard_.Put(changed, rows_[changed] = "other"));

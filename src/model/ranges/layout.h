@@ -35,7 +35,7 @@ struct Version {
   /// By how much its intent was earlier.
   std::uint64_t moved = 0;
   std::string_view value{};
-  std::string_view departures{};  ///< from version 12 on: txn/departures.h
+  std::string_view departures{};  ///< txn/departures.h
 };
 /// The first byte of a version that has nothing but its value behind it.
 inline constexpr char kPlainValue = 1;

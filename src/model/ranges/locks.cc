@@ -124,13 +124,6 @@ txn::Many Locks::Export(std::string_view from, const std::set<std::uint64_t>& en
     }
   }
   txn::Many all;
-  for (const SpanLock& held : spans_) {
-    if (held.span.end() <= from || ending.contains(held.who.id().number())) continue;
-    txn::Lock& lock = *all.add_requests()->mutable_lock();
-    *lock.mutable_owner() = held.who;
-    lock.add_keys(held.span.begin());
-    lock.set_end(held.span.end());
-  }
   std::size_t bytes = 0;
   for (auto& [number, locks] : by_holder) {
     std::size_t more = 0;
@@ -151,16 +144,9 @@ void Locks::Inherit(const txn::Many& locks) {
       ranges_.Inherit(lock);
       continue;
     }
-    for (const std::string& key : lock.keys()) {
-      if (lock.end().empty()) {
-        Take(key, lock.owner(), ModeOf(lock), HybridTime(lock.at()));
-        continue;
-      }
-      txn::Span span;
-      span.set_begin(key);
-      span.set_end(lock.end());
-      (void)TakeSpan(span, lock.owner());
-    }
+    if (!lock.end().empty()) continue;  // a span lock in an old log, which no commit checks
+    for (const std::string& key : lock.keys())
+      Take(key, lock.owner(), ModeOf(lock), HybridTime(lock.at()));
   }
 }
 
@@ -264,32 +250,6 @@ void Locks::GiveBack(const std::string& key, const txn::Id& who, std::optional<t
   if (noted.holders.empty() && noted.line.empty()) keys_.erase(found);
 }
 
-bool Locks::TakeSpan(const txn::Span& span, const txn::Owner& who) {
-  for (const SpanLock& held : spans_) {
-    if (held.span.end() <= span.begin() || span.end() <= held.span.begin()) continue;
-    if (!txn::IsSame(held.who.id(), who.id())) return false;
-    if (held.span.begin() <= span.begin() && span.end() <= held.span.end()) return true;
-  }
-  spans_.push_back({span, who});
-  return true;
-}
-
-const Locks::SpanLock* Locks::SpanInTheWay(std::string_view key, const txn::Owner& who) const {
-  // One that streams has given up its locks, but is an earlier writer all the same.
-  if (who.streams()) return nullptr;
-  for (const SpanLock& held : spans_) {
-    if (key < held.span.begin() || key >= held.span.end()) continue;
-    if (txn::IsSame(held.who.id(), who.id())) return nullptr;
-    const auto own = of_.find(who.id().number());
-    if (own == of_.end()) return &held;
-    const auto holds = [&](const std::string& one) { return GrantedAt(one, who.id()).has_value(); };
-    const bool earlier = std::any_of(own->second.lower_bound(held.span.begin()),
-                                     own->second.lower_bound(held.span.end()), holds);
-    if (!earlier) return &held;
-  }
-  return nullptr;
-}
-
 const txn::Owner* Locks::RangeInTheWay(std::string_view key, const txn::Id& who) const {
   const txn::Owner* const holder = ranges_.HolderBut(key, who);
   if (holder == nullptr) return nullptr;
@@ -321,11 +281,6 @@ std::vector<std::string> Locks::KeysOfOthersIn(const txn::Span& span, const txn:
 std::vector<std::string> Locks::Release(const txn::Id& who) {
   pages_.Release(who);
   ranges_.Release(who);
-  for (const SpanLock& held : spans_) {
-    // Waiters are woken by the span's first key.
-    if (txn::IsSame(held.who.id(), who)) of_[who.number()].insert(held.span.begin());
-  }
-  std::erase_if(spans_, [&](const SpanLock& held) { return txn::IsSame(held.who.id(), who); });
   const auto keys = of_.extract(who.number());
   if (keys.empty()) return {};
   for (const std::string& key : keys.mapped()) {
@@ -343,7 +298,6 @@ std::vector<std::string> Locks::Release(const txn::Id& who) {
 void Locks::Clear() {
   keys_.clear();
   of_.clear();
-  spans_.clear();
   pages_.Clear();
   ranges_.Clear();
 }

@@ -66,15 +66,6 @@ class Locks {
   void CancelBefore(const txn::Id& who, std::uint64_t epoch);
   bool IsCancelled(const txn::Lock& lock) const;
 
-  /// Span locks keep out those who hold no lock within the span yet. False: another transaction has
-  /// locked a span that overlaps.
-  bool TakeSpan(const txn::Span& span, const txn::Owner& who);
-  struct SpanLock {
-    txn::Span span;
-    txn::Owner who;
-  };
-  /// The span lock that keeps `who` from locking or writing a key; null: none.
-  const SpanLock* SpanInTheWay(std::string_view key, const txn::Owner& who) const;
   /// Whether another transaction holds a lock on a key within the span.
   bool HasOthersIn(const txn::Span& span, const txn::Id& who) const;
 
@@ -114,7 +105,6 @@ class Locks {
   const std::size_t keys_max_;
   FingerMap<Key> keys_;
   std::map<std::uint64_t, std::set<std::string>> of_;  // by the number of a transaction
-  std::vector<SpanLock> spans_;
   PageLocks pages_;
   RangeLocks ranges_;
   std::map<std::uint64_t, std::uint64_t> epochs_;  // by the number of a transaction

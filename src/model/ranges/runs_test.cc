@@ -288,13 +288,12 @@ class RunCost : public ::testing::Test {
     id.set_number(++now_);
     txn::Options options;
     options.coordinator = 1;
-    options.span_commits = in_runs_;
     txn::Transaction transaction(id, txn::Routes{{{"", ShardId(0)}, {"m", ShardId(1)}}}, options);
     for (std::size_t n = 0; n < kRows; n += step) {
       for (const std::string& key : {fmt::format("a{:06}", n), fmt::format("x{:06}", n)})
         ASSERT_TRUE(removes ? transaction.Remove(key) : transaction.Put(key, "value"));
     }
-    if (!commits || !in_runs_) transaction.Flush({}, HybridTime(++now_), /*numbered=*/true);
+    if (!commits) transaction.Flush({}, HybridTime(++now_));
     Drive(transaction);
     if (commits) transaction.Commit(HybridTime(++now_));
     Drive(transaction);
@@ -319,7 +318,6 @@ class RunCost : public ::testing::Test {
 
   std::array<RunShard, 2> shards_{RunShard("", "m"), RunShard("m", "")};
   std::uint64_t now_ = kRunEpoch;
-  bool in_runs_ = true;  // false: as before version 11
   std::size_t write_entries_ = 0;
   std::size_t other_entries_ = 0;
 };
@@ -351,19 +349,6 @@ TEST_F(RunCost, EngineWritesOfARowWithOneIndexEntry) {
   EXPECT_NEAR(WritesPerRow(kRows), 4, 0.1);
   EXPECT_EQ(Records(), 2U);
   EXPECT_EQ(shards_[0].store.bytes(), 0U);
-}
-
-TEST_F(RunCost, IntentsThatAreResolvedByKeyCostMore) {
-  in_runs_ = false;
-  Change(1, /*removes=*/false);
-  EXPECT_GE(other_entries_, 2 * kRows / 1000);
-  EXPECT_NEAR(WritesPerRow(kRows), 6, 0.1);
-  Change(1, /*removes=*/false);
-  EXPECT_NEAR(WritesPerRow(kRows), 12, 0.1);
-  Change(2, /*removes=*/true);
-  EXPECT_NEAR(WritesPerRow(kRows / 2), 14, 0.1);
-  Change(1, /*removes=*/false, /*commits=*/false);
-  EXPECT_NEAR(WritesPerRow(kRows), 4, 0.1);
 }
 
 TEST_F(RunCost, AScanStepsAsOftenBeforeTheConversionAsAfterIt) {

@@ -48,9 +48,7 @@ class DeletingShard {
     txn::Id id;
     id.set_began(Now().value);
     id.set_number(now_);
-    return {id,
-            txn::Routes{{{"", ShardId(1)}}},
-            {.isolation = isolation, .coordinator = 1, .span_commits = true}};
+    return {id, txn::Routes{{{"", ShardId(1)}}}, {.isolation = isolation, .coordinator = 1}};
   }
   /// False: it waits.
   bool Drive(txn::Transaction& transaction) {
@@ -216,7 +214,7 @@ TEST(SpanDeletion, YieldsToLocksChangesAndOtherDeletions) {
     ASSERT_TRUE(obstacle != 2 || shard.Delete(other, SpanBetween("c", "e")));
     if (obstacle == 3) {
       ASSERT_TRUE(other.Put("d", "flushed").has_value());
-      other.Flush({}, shard.Now(), /*numbered=*/true);
+      other.Flush({}, shard.Now());
       ASSERT_TRUE(shard.Drive(other));
     }
     EXPECT_FALSE(shard.Delete(deleter, SpanBetween("a", "m"))) << obstacle;
@@ -361,7 +359,7 @@ class DeletionModel {
     if (choice < 2) {
       COT_ASSERT(transaction.Put(key, now_[key] = name).has_value());
     } else if (choice == 2) {
-      transaction.Flush({}, shard_.Now(), /*numbered=*/true);
+      transaction.Flush({}, shard_.Now());
     } else if (choice < 6) {
       const std::string end(1, static_cast<char>(key[0] + random_.Between(1, 4)));
       if (!transaction.CanDeleteSpans({SpanBetween(key, end)})) return;
@@ -520,7 +518,7 @@ TEST(PageLock, EndsAfterAFlush) {
   ASSERT_TRUE(large.Remove("b").has_value());
   ASSERT_EQ(LockPageOf(shard, large, "d", "e", "d"), "d");
   EXPECT_FALSE(shard.Put("c", "waits"));
-  large.Flush({}, shard.Now(), /*numbered=*/true);
+  large.Flush({}, shard.Now());
   ASSERT_TRUE(shard.Drive(large));
   large.SetReadView({.before = 1});
   ASSERT_EQ(LockPageOf(shard, large, "e", "z", "e"), "e");

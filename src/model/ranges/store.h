@@ -165,7 +165,6 @@ class Store final : public model::StateMachine {
   Result<std::size_t> ConvertSome(std::size_t records_max);
   /// The same, but it collects the versions over several calls and ingests them once they have
   /// `file_bytes`. Commands wait for that file, and so does this call, which returns 0 meanwhile.
-  /// Needs Feature::kIngestedRuns.
   Result<std::size_t> ConvertByFile(std::size_t records_max, std::size_t file_bytes);
   /// Whether ConvertByFile holds such versions, or has begun to ingest them.
   bool has_converted_file() const { return converted_ != nullptr || ingests_conversion(); }

@@ -21,28 +21,16 @@ class LargeTransaction {
  public:
   virtual ~LargeTransaction() = default;
 
-  /// Whether the cluster's active version allows it. Nothing else here may be called otherwise.
-  virtual bool IsAvailable() const = 0;
   /// Whether it is time to Flush: the buffered writes are near a limit, or exceed `bytes_max`,
-  /// or the node is short of memory. Before version 11, only the limits count while a savepoint
-  /// exists.
+  /// or the node is short of memory.
   virtual bool IsFull(std::size_t bytes_max) const = 0;
   /// Sends the buffered writes within `span` to their shards, where they stay invisible to others
-  /// until the commit. Afterwards the transaction cannot be prepared. Before version 11 it cannot
-  /// be rolled back to a savepoint that exists now either, and existing pins may see the writes.
+  /// until the commit. Afterwards the transaction cannot be prepared.
   virtual runtime::Task<Status> Flush(txn::Span span) = 0;
   /// Whether it has flushed something.
   virtual bool streams() const = 0;
-  /// Whether Flush would end a savepoint.
-  virtual bool FlushLosesSavepoint() const = 0;
-  virtual bool CanRollBackTo(RangeTransaction::Savepoint savepoint) const = 0;
 
-  /// Keeps new writers out of `span` until the transaction ends, so that it can read all of the
-  /// span and still commit. False: earlier writers are still there, and it should ask again, unless
-  /// it `ignores_writers`. The lock can be lost unnoticed, so isolation must not depend on it.
-  virtual runtime::Task<Result<bool>> LockSpan(txn::Span span, bool ignores_writers) = 0;
-
-  /// Whether DeleteSpans may be called: from version 11 on, if it has not written in the spans.
+  /// Whether DeleteSpans may be called: it has not written in the spans.
   virtual bool CanDeleteSpans(const std::vector<txn::Span>& spans) const = 0;
   /// Deletes the values that the disjoint spans have at its read time, by one log entry for each
   /// span and shard. Keys that others insert later stay. False: nothing is deleted, since another

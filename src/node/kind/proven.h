@@ -45,7 +45,7 @@ class ProvenRegisters {
 
   // For users who sign nothing, and trust this node: it signs for them, and the keyspace's owner
   // has to allow that. Errors, not applied: kPermissionDenied, kOverloaded, kTooLarge, kNotReplica,
-  // kTooFewReplicas, kUnimplemented (an older version is there); unknown: kTimedOut.
+  // kTooFewReplicas; unknown: kTimedOut.
 
   /// Does all steps, or none: then the key that was not as expected; nullopt: they are done.
   virtual runtime::Task<Result<std::optional<std::string>>> Transact(

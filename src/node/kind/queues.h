@@ -107,7 +107,7 @@ class Queues {
   static constexpr std::int64_t kEndIfNew = INT64_MIN;
   /// Has it begin anew at an offset of a partition, or the nearest that is there, as if nobody had
   /// been given anything: dead letters go, too. -1: it is forgotten. Errors besides: kUnimplemented
-  /// (it keeps the order of keys, and `to` is not kEnd; or some node does not know how, yet).
+  /// (it keeps the order of keys, and `to` is not kEnd).
   virtual runtime::Task<Status> Move(Queue queue, std::uint32_t partition, std::int64_t to,
                                      Instant deadline) = 0;
 };

@@ -88,8 +88,7 @@ class RangeTransaction {
   virtual runtime::Task<Result<std::vector<std::optional<std::string>>>> GetMany(
       std::vector<std::string> keys) = 0;
   /// Some of what is in a part, its own writes included: about 256 KiB, or less. There may be more
-  /// though it is empty. Error kUnimplemented: in reverse, while a node of an older version is
-  /// there.
+  /// though it is empty.
   virtual runtime::Task<Result<ScanPage>> ScanSome(ScanPart part) = 0;
   /// The same of several parts, asked for together as by GetMany; each page goes on by itself.
   /// Errors: as ScanSome; kTooManyOperations: over 1,000 parts.
@@ -116,8 +115,7 @@ class RangeTransaction {
   /// Waiters are served in order. Splits and balancing hand locks over; a leader's failure or a
   /// merge loses them, and then Commit fails with kContended. Errors: ErrorCode::kLocked
   /// (`if_locked` is kFail; it may go on, though some of them may be locked by it now),
-  /// kTooManyOperations (1,000 keys at once), kEmptyKey, kUnimplemented (a node of an older version
-  /// is there).
+  /// kTooManyOperations (1,000 keys at once), kEmptyKey.
   virtual runtime::Task<Result<std::vector<Locked>>> Lock(std::vector<std::string> keys,
                                                           txn::LockMode mode,
                                                           txn::IfLocked if_locked) = 0;
@@ -137,11 +135,11 @@ class RangeTransaction {
   /// From now on its buffered writes, read set, locks and pages in flight count in `account`, which
   /// belongs to this reactor, and not in one of its own. What it returns is the caller's to count.
   virtual void ChargeTo(const runtime::MemoryAccount& /*account*/) {}
-  /// From version 10 on, raises the limit on a key with its value from 1 MiB to 3 MiB.
+  /// Raises the limit on a key with its value from 1 MiB to 3 MiB.
   virtual void AllowLargeValues() {}
-  /// Its puts of keys with this prefix ("": all keys) are part of a deletion, so from version 11 on
-  /// neither a full disk nor a quota refuses them. Its other puts are refused as usual, and the
-  /// transaction with them. For small records only, since they use up the disk's reserve.
+  /// Its puts of keys with this prefix ("": all keys) are part of a deletion, so neither a full
+  /// disk nor a quota refuses them. Its other puts are refused as usual, and the transaction with
+  /// them. For small records only, since they use up the disk's reserve.
   virtual void AllowWhenFull(std::string_view /*prefix*/) {}
   /// Whether nobody has written in these spans since `since`, not even the same value. Also false
   /// if the history does not reach back that far. Requires: it has read all of the spans. Error
@@ -156,8 +154,8 @@ class RangeTransaction {
 class WaitWatcher {
  public:
   struct Verdict {
-    /// The operation is to fail with this. After a read, and from version 12 on after Lock, the
-    /// transaction stays usable. Any other operation fails only if it has Blockers, and ends it.
+    /// The operation is to fail with this. After a read or a Lock, the transaction stays usable.
+    /// Any other operation fails only if it has Blockers, and ends it.
     std::optional<Error> stop{};
     bool passes_queue = false;  ///< a Lock is no longer to wait behind other waiters
   };
@@ -194,7 +192,7 @@ class OpenTransaction : public RangeTransaction {
   virtual runtime::Task<Status> FixSnapshot(SnapshotOptions options) = 0;
   virtual void SetSnapshotOnDemand(SnapshotOnDemand /*when*/) {}
   /// Fixes the snapshot, which others can then import until this transaction ends. Errors:
-  /// kUnimplemented (before version 12, or it reads the past), kTooManyOperations (over 1,000),
+  /// kUnimplemented (it reads the past), kTooManyOperations (over 1,000),
   /// kTooFewReplicas (the snapshot does not cover all shards).
   virtual runtime::Task<Result<ExportedSnapshot>> ExportSnapshot() {
     co_return Fail(ErrorCode::kUnimplemented);
@@ -223,8 +221,8 @@ class OpenTransaction : public RangeTransaction {
   /// Reads at `at` or later from now on. Error kContended: what it has read has changed by then.
   virtual runtime::Task<Status> AdvanceTo(clock::HybridTime at) = 0;
   /// At any level, Commit fails with kContended if another transaction has written in `span` after
-  /// `upto`, and before the commit's time. It is free if the commit is no later than `upto`; a time
-  /// in the future needs Feature::kCatalogLeases. Requires: it writes, and will not be prepared.
+  /// `upto`, and before the commit's time. It is free if the commit is no later than `upto`.
+  /// Requires: it writes, and will not be prepared.
   virtual void Guard(txn::Span span, clock::HybridTime upto) = 0;
 
   /// How often a fixed snapshot at kReadCommitted has lacked a commit whose intents were written
@@ -233,7 +231,7 @@ class OpenTransaction : public RangeTransaction {
 
   // Moved rows: see txn/README.md.
 
-  /// As Remove, and records what has become of the key's row. Needs Feature::kMovedRows.
+  /// As Remove, and records what has become of the key's row.
   virtual Status RemoveRow(std::string key, txn::Departure::Kind kind,
                            std::string_view destination) = 0;
   /// Until it is reset, Lock leaves out the keys that these rows have left, and notes why in
@@ -244,7 +242,7 @@ class OpenTransaction : public RangeTransaction {
 
   // Conditional writes and unconfirmed locks: see txn/README.md.
 
-  /// Whether PutIfAbsent may be called: from version 11 on, until the first flush.
+  /// Whether PutIfAbsent may be called: until the first flush.
   virtual bool CanPutIfAbsent() const { return false; }
   /// As Put, without a read or a lock. If the key has a value when the write reaches its shard,
   /// Commit or the flush fails with kContended, which ends the transaction. Errors: those of Put;
@@ -255,8 +253,8 @@ class OpenTransaction : public RangeTransaction {
   /// After kContended: a key of PutIfAbsent that has a value; "": the error had another cause.
   virtual std::string existing_key() const { return {}; }
   /// While this is on, a leader may grant a lock for writing without a round of heartbeats. It
-  /// applies to locks that wait, at kReadCommitted, from version 11 on. A deposed leader may then
-  /// return an outdated value, in which case ConfirmLocks and Commit fail with kContended.
+  /// applies to locks that wait, at kReadCommitted. A deposed leader may then return an outdated
+  /// value, in which case ConfirmLocks and Commit fail with kContended.
   virtual void DeferLockConfirmation(bool /*defers*/) {}
   virtual bool has_unconfirmed_locks() const { return false; }
   /// To be called before a client is shown what depends on the values of such locks. One round.
@@ -266,8 +264,8 @@ class OpenTransaction : public RangeTransaction {
   virtual void SetWatcher(WaitWatcher* /*watcher*/, bool /*in_session*/) {}
   /// Applies to the next Lock.
   virtual void SetLockPolicy(txn::LockPolicy /*policy*/) {}
-  /// From version 12 on, releases in the background its locks on those of the keys that have no
-  /// value, and that it has not written.
+  /// Releases in the background its locks on those of the keys that have no value, and that it
+  /// has not written.
   virtual void UnlockAbsent(const std::vector<std::string>& /*keys*/) {}
 
   /// What other transactions' Blockers call it; 0: it has no such name.
@@ -290,10 +288,9 @@ class Ranges {
   virtual ~Ranges() = default;
   /// Runs `body` in a transaction and commits it, anew as often as others were faster: only what it
   /// did last counts. An error of its own ends it without effect. `isolation`: kSerializable or
-  /// kSnapshot; while a node of an older version is there it is serializable all the same. Answers
-  /// when it took place, by the clocks of the cluster. Errors: kNoKeyspace, kUnimplemented (it is
-  /// no such keyspace), kContended (until the deadline), those of RangeTransaction (not applied);
-  /// kTimedOut and kLeaderChanged may be unknown.
+  /// kSnapshot. Returns when it took place, by the clocks of the cluster. Errors: kNoKeyspace,
+  /// kUnimplemented (it is no such keyspace), kContended (until the deadline), those of
+  /// RangeTransaction (not applied); kTimedOut and kLeaderChanged may be unknown.
   virtual runtime::Task<Result<clock::HybridTime>> Run(std::string keyspace, Body body,
                                                        Instant deadline,
                                                        txn::Isolation isolation) = 0;
@@ -302,8 +299,7 @@ class Ranges {
     return Run(std::move(keyspace), std::move(body), deadline, txn::Isolation::kSerializable);
   }
   /// Asks nobody: the first thing that is read finds out what time it is. Errors: kNoKeyspace;
-  /// kUnimplemented (it is no such keyspace, or a node of an older version is there, and it is to
-  /// be less than serializable).
+  /// kUnimplemented (it is no such keyspace).
   virtual Result<std::unique_ptr<OpenTransaction>> Begin(const std::string& keyspace,
                                                          TransactionOptions options,
                                                          Instant deadline) = 0;
@@ -331,20 +327,20 @@ class Ranges {
   /// Removes all keys in [begin, end) with one record in each shard, outside any transaction.
   /// Historical reads still see them and feeds do not report it, so it is for keys that nobody
   /// reads any more. May be repeated. Requires: `end` is not empty. Errors: kNoKeyspace,
-  /// kUnimplemented (not partitioned by range, or a node is older); kTimedOut may be unknown.
+  /// kUnimplemented (not partitioned by range); kTimedOut may be unknown.
   virtual runtime::Task<Status> DeleteRange(std::string /*keyspace*/, std::string /*begin*/,
                                             std::string /*end*/, Instant /*deadline*/) {
     co_return Fail(ErrorCode::kUnimplemented);
   }
   /// About how many bytes one replica stores for the keys in [begin, end), old versions included.
   /// It costs one request for each shard, however much they hold. `end` "": all from `begin` on.
-  /// Errors: kNoKeyspace, kTimedOut, kUnimplemented (before version 11).
+  /// Errors: kNoKeyspace, kTimedOut.
   virtual runtime::Task<Result<std::uint64_t>> SizeOf(std::string /*keyspace*/,
                                                       std::string /*begin*/, std::string /*end*/,
                                                       Instant /*deadline*/) {
     co_return Fail(ErrorCode::kUnimplemented);
   }
-  /// Whether the cluster's active version allows Ingest and SplitBeforeLoad.
+  /// Whether it implements Ingest and SplitBeforeLoad.
   virtual bool CanIngest() const { return false; }
   /// Stores sorted blocks (txn/sorted_block.h) with disjoint spans, outside any transaction and not
   /// atomically, so it is for keys that nobody else uses yet. Returns the parts whose spans are not

@@ -82,8 +82,7 @@ class PartitionAdmin {
   /// The replica that leads when all nodes are up; 0: there is no such partition.
   virtual NodeId PreferredLeaderOf(const StreamPartition& partition) const = 0;
   /// Returns once the preferred replica leads the partition, and so all others of its shard.
-  /// Errors: ErrorCode::kNoStream, kNoLeader, kTimedOut, kUnimplemented (before cluster version
-  /// 10).
+  /// Errors: ErrorCode::kNoStream, kNoLeader, kTimedOut.
   virtual runtime::Task<Status> ElectPreferredLeader(StreamPartition partition,
                                                      Instant deadline) = 0;
 
@@ -101,8 +100,8 @@ class PartitionAdmin {
   };
   /// Error ErrorCode::kNoStream.
   virtual Result<Assignment> AssignmentOf(const StreamPartition& partition) const = 0;
-  /// Returns once the assignment is recorded. Without nodes, the planner chooses again. Requires
-  /// Feature::kKafkaAdministration. Errors: kInvalidArgument, kNoLeader, kTimedOut.
+  /// Returns once the assignment is recorded. Without nodes, the planner chooses again.
+  /// Errors: kInvalidArgument, kNoLeader, kTimedOut.
   virtual runtime::Task<Status> Assign(ShardId shard, std::vector<NodeId> nodes,
                                        Instant deadline) = 0;
 
@@ -111,7 +110,6 @@ class PartitionAdmin {
                                                             Instant deadline) = 0;
   /// For a group that has no members in that `version` of its row. Removes each position once both
   /// its commit and the first such call are older than `retention`, and the row with the last one.
-  /// This and the next do nothing without Feature::kStreamCleanup.
   virtual runtime::Task<Status> ExpirePositions(std::string group, std::uint64_t version,
                                                 Duration retention, Instant deadline) = 0;
   /// Forgets a name of Streams::NewProducer, unless it has been given out again since `last`.

@@ -199,7 +199,7 @@ class Streams {
     std::int32_t epoch = -1;  ///< of the leader that wrote what was read last
     std::string metadata;
     std::int64_t committed_ms = 0;
-    /// Orders the offsets of a partition by when they were sent, from format version 12. A commit
+    /// Orders the offsets of a partition by when they were sent. A commit
     /// skips one whose sequence is not above the stored one. kNewest is given the next sequence,
     /// with a gap for pending offsets. 0 stands for an unknown order, and is never skipped.
     std::uint64_t sequence = kNewest;

@@ -3,7 +3,6 @@
 #include <algorithm>
 #include <utility>
 
-#include "base/feature.h"
 #include "node/leaderless/mutants.h"
 #include "node/leaderless/state.h"
 
@@ -23,14 +22,11 @@ Task<Status> LeaderlessReplicas::State::RefreshForWrite(ShardId id, std::vector<
 
 Task<Status> LeaderlessReplicas::State::SyncKeys(ShardId id, const std::vector<std::string>* keys,
                                                  NodeId node, Instant deadline) {
-  // Requests for the mutations of a range came with tables.
-  if (HasFeature(host.control.map()->active_version, Feature::kTables)) {
-    leaderless::KeyRange range{cells::Store::CellsOf(keys->front()).first,
-                               cells::Store::CellsOf(keys->back()).second};
-    const Result<bool> exchanged = co_await ExchangeMutations(id, std::move(range), node, deadline);
-    if (!exchanged) co_return std::unexpected(exchanged.error());
-    if (*exchanged) co_return Ok();
-  }
+  leaderless::KeyRange range{cells::Store::CellsOf(keys->front()).first,
+                             cells::Store::CellsOf(keys->back()).second};
+  COT_CO_ASSIGN(const bool exchanged,
+                co_await ExchangeMutations(id, std::move(range), node, deadline));
+  if (exchanged) co_return Ok();
   for (const std::string& key : *keys) {
     bool received = false;
     COT_CO_TRY(co_await Agree(id, key, node, &received, deadline));

@@ -6,7 +6,6 @@
 #include <map>
 #include <utility>
 
-#include "base/feature.h"
 #include "base/prefix_end.h"
 #include "model/cells/layout.h"
 #include "node/leaderless/splits.h"
@@ -30,7 +29,6 @@ class ShardSizes {
 
   Task<void> Check() {
     const placement::ClusterMapPtr map = state_.host.control.map();
-    if (!HasFeature(map->active_version, Feature::kLeaderlessSplits)) co_return;
     PolicyPtr policy = state_.host.policy ? state_.host.policy() : nullptr;
     if (policy != nullptr && policy != policy_) {
       policy_ = std::move(policy);

@@ -3,7 +3,6 @@
 #include <algorithm>
 #include <utility>
 
-#include "base/feature.h"
 #include "base/prefix_end.h"
 #include "clock/wall_interval.h"
 #include "model/tables/mutants.h"
@@ -344,7 +343,6 @@ Result<bool> TableService::Sweep(ShardId shard) {
       shard, {.stable = slot->stable,
               .schema = SchemaOf(*slot, *map),
               .now_s = clock::MiddleMs(state_.Turn()) / 1000,
-              .empties_expired = HasFeature(map->active_version, Feature::kEmptiedCells),
               .end = EndOfHalf(*slot)});
 }
 

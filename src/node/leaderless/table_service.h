@@ -52,7 +52,7 @@ class TableService final : public TableReplicas {
   /// `salvage`: as in tables::ReadRequest. Errors: kNotReplica, kNotFound.
   Result<Slot*> Coordinating(ShardId shard, std::span<const tables::TableVersion> versions,
                              bool salvage = false) const;
-  /// Takes the epoch that ends a call from version 11 on. Error kStaleEpoch.
+  /// Takes the epoch that ends a call. Error kStaleEpoch.
   Status CheckEpoch(ShardId shard, VarintReader& in) const;
   const placement::TableSchema& SchemaOf(const Slot& slot, const placement::ClusterMap& map) const;
   Result<Appended> Append(ShardId shard, const tables::WriteRequest& request,

@@ -9,7 +9,6 @@
 #include <string>
 #include <vector>
 
-#include "base/feature.h"
 #include "node/host/bulk_connection.h"
 #include "node/host/mutants.h"
 #include "node/ordered/log_replay.h"
@@ -33,14 +32,13 @@ class CatchUp : public ::testing::Test {
   ~CatchUp() override { active_mutant = Mutant::kNone; }
 
   /// Three nodes with a state of kStateBytes.
-  void Begin(std::uint64_t seed = 1, std::uint32_t version = kNewestVersion) {
+  void Begin(std::uint64_t seed = 1) {
     cluster = std::make_unique<NodeCluster>(
         seed, 3, [](NodeConfig& config) { config.raft_log_bytes = 64u << 10; });
-    cluster->config(NodeId(3)).version = version;
     cluster->StartAll();
     ASSERT_TRUE(cluster->RunUntil([&] {
       return std::ranges::all_of(kMembers, [&](NodeId id) {
-        return Up(id) && cluster->node(id)->control().map()->active_version == version;
+        return Up(id) && cluster->node(id)->control().map()->active_version == kNewestVersion;
       });
     }));
     leader = cluster->AwaitLeader();
@@ -275,14 +273,6 @@ TEST_F(CatchUp, ArchiveGoesWhenSpaceIsShort) {
   EXPECT_TRUE(Files(leader).empty());
   cluster->sim().SetDisk(handle, {});
   cluster->sim().RunFor(3s);
-  ExpectSnapshot();
-}
-
-// Nothing is archived while one node is of an earlier release.
-TEST_F(CatchUp, EarlierVersionTakesSnapshot) {
-  Begin(1, MinVersionOf(Feature::kBulkConnections) - 1);
-  MissWrites();
-  for (const NodeId id : kMembers) EXPECT_TRUE(Files(id).empty());
   ExpectSnapshot();
 }
 

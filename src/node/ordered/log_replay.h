@@ -24,8 +24,7 @@ class SnapshotTransfer::LogReplay {
   void Start();
   /// The replica has left its group: its archived entries go.
   void Stop();
-  /// The cluster's active version is Feature::kBulkConnections or later. `archive` must outlive
-  /// this.
+  /// Attaches the log to the archive, which must outlive this. May be repeated.
   void Enable(LogArchive& archive);
   bool enabled() const { return archive_ != nullptr; }
   std::uint64_t entries_taken() const { return entries_taken_; }

@@ -16,9 +16,9 @@ namespace coterie::node {
 /// travel this way: it ends a snapshot transfer, see snapshot_transfer.h. `clock`: as
 /// RaftReplicaOptions; 0: of a group that has none.
 std::string EncodeRaft(ShardId shard, const raft::Message& message, clock::HybridTime clock = {});
-/// The same of AppendEntries from Feature::kRecordsOnWire on, without its entries: their records of
-/// the log follow it (RecordsOf). So what goes to the disk and to every follower is encoded once.
-/// `awaited`: somebody waits for its answer; programs that do not know of it take each for such.
+/// The same of AppendEntries, without its entries: their records of the log follow it
+/// (RecordsOf). So what goes to the disk and to every follower is encoded once.
+/// `awaited`: somebody waits for its answer.
 std::string EncodeAppendHead(ShardId shard, const raft::AppendEntries& message,
                              clock::HybridTime clock = {}, bool awaited = true);
 /// The records of `entries`, one after the other, as WalBatch::PutEntry makes them.

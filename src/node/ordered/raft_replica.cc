@@ -245,14 +245,13 @@ void RaftReplica::SendAll(const std::vector<raft::Envelope>& messages,
     // Followers that are level get the same bytes: the usual case.
     if (append == nullptr || encoded == nullptr || *append != *encoded) {
       encoded = append;
-      const bool as_records = append != nullptr && sends_records_;
       const std::optional<raft::Message> less = Understated(envelope.message);
-      body = BufferChain(as_records
+      body = BufferChain(append != nullptr
                              ? EncodeAppendHead(options_.shard, *append, clock, AwaitsOthers())
                              : EncodeRaft(options_.shard, less ? *less : envelope.message, clock));
-      if (as_records && batch != nullptr && append->entries == entries) {
+      if (append != nullptr && batch != nullptr && append->entries == entries) {
         batch->AppendLastEntriesTo(body);
-      } else if (as_records) {
+      } else if (append != nullptr) {
         body.Append(RecordsOf(options_.shard, append->entries));
       }
       // The queues of all followers then share one copy of many small entries.

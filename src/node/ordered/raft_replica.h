@@ -88,8 +88,6 @@ class RaftReplica final : public Replica, public AppointedReplica {
   /// the answer; else it may go some milliseconds later, with those to what follows.
   void OnMessage(NodeId from, std::optional<raft::Message> message, bool awaited = true);
   runtime::Notification& applied_changed() { return applied_changed_; }
-  /// Every node of the cluster knows Feature::kRecordsOnWire.
-  void SendRecords() { sends_records_ = true; }
   /// As raft::Config::quiesce_after: 0 at first.
   void SetQuiesceAfter(Duration quiesce_after);
   /// For clusters with many groups: an idle replica then has a heartbeat only once an hour, and
@@ -379,7 +377,6 @@ class RaftReplica final : public Replica, public AppointedReplica {
   std::uint64_t work_ = 0;
   LogIndex prefetched_;
   bool prefetching_ = false;
-  bool sends_records_ = false;
   bool sparse_ = false;
   bool active_ = false;
   bool damaged_ = false;  // it stops with the next turn

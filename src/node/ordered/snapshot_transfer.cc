@@ -200,9 +200,9 @@ runtime::Task<Result<LogIndex>> SnapshotTransfer::StreamOnce(NodeId to, NodeId l
     if (!std::exchange(charged, true))
       give_up += co_await AwaitMoveRate(&replica_.world_, &replica_.options_, done);
     const Instant deadline = replica_.world_.Now() + kTimeout;
-    const Method method = replay_->enabled() ? Method::kBulkSnapshotChunk : Method::kSnapshotChunk;
-    auto answer = co_await replica_.transport_.Call(to, method, message.SerializeAsString(),
-                                                    deadline, replica_.options_.shard);
+    auto answer = co_await replica_.transport_.Call(to, Method::kBulkSnapshotChunk,
+                                                    message.SerializeAsString(), deadline,
+                                                    replica_.options_.shard);
     if (!answer) {
       const bool refused = !leads && answer.error().code == ErrorCode::kNotLeader;
       if (refused || replica_.world_.Now() >= give_up) co_return std::unexpected(answer.error());

@@ -8,7 +8,6 @@
 #include <utility>
 
 #include "base/contains.h"
-#include "base/feature.h"
 #include "base/knob.h"
 #include "clock/wall_interval.h"
 #include "keyspace/tables.h"
@@ -47,7 +46,6 @@ runtime::Task<void> Purge::Run(Duration interval) {
   for (Duration pause = interval;;) {
     job_.Idle({});
     co_await runtime::Sleep(host_.world.executor(), pause);
-    if (!HasFeature(host_.control.map()->active_version, Feature::kRegisterPurge)) continue;
     const LogIndex last = host_.store.journal().last();
     if (std::exchange(seen, last) == last && clock::MiddleMs(host_.world.DateNow()) < due_ms_)
       continue;

@@ -45,13 +45,6 @@ TEST(RegisterPurge, ADamagedLogRevivesNoKey) {
   EXPECT_EQ(cluster.Text(kVictim, "kept"), "old");
 }
 
-TEST(RegisterPurge, WaitsForItsVersion) {
-  PurgingCluster cluster(1, Feature::kTableRegisterReactors);
-  ASSERT_TRUE(cluster.Delete(PurgingCluster::kFirst, "k"));
-  cluster.sim().RunFor(10s);
-  EXPECT_EQ(cluster.CountRegisters(), 3U);
-}
-
 TEST(RegisterPurge, LeavesExactlyTheKeysOfAMap) {
   constexpr std::uint64_t kKeys = 20;
   for (std::uint64_t seed = 1; seed <= 3; ++seed) {

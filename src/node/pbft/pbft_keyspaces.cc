@@ -9,7 +9,6 @@
 #include <vector>
 
 #include "base/coding.h"
-#include "base/feature.h"
 #include "keyspace/pbft.h"
 #include "node/kind/proven.h"
 #include "node/pbft/replica.h"
@@ -71,8 +70,6 @@ bft::Replica::Place PlaceIn(const placement::ClusterMap& map, const placement::S
   std::ranges::sort(place.before);
   std::ranges::sort(place.planned);
   place.joins = FindIn(shard, self)->phase == placement::Phase::kJoining;
-  place.newest = HasFeature(map.active_version, Feature::kPbftMoves);
-  place.grows = HasFeature(map.active_version, Feature::kPbftGrowth);
   return place;
 }
 

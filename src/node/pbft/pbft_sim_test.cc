@@ -3,7 +3,6 @@
 
 #include <gtest/gtest.h>
 
-#include "base/feature.h"
 #include "node/pbft/testing/pbft_cluster.h"
 #include "node/testing/log_damage.h"
 
@@ -150,20 +149,8 @@ void Forget(PbftCluster& cluster) {
   cluster.Start(kC);
 }
 
-// A log that has lost its end may have lost votes: its replica signs nothing any more, the other
-// three go on, and it still learns what they decide.
-TEST(Pbft, ForgetfulReplicaIsMute) {
-  PbftCluster cluster(5, MinVersionOf(Feature::kPbft));
-  ASSERT_EQ(cluster.Ask(kA, proven::Op::kClaim, ""), "nothing");
-  Forget(cluster);
-  EXPECT_EQ(cluster.Put(kB, "k", "w"), "w");
-  EXPECT_EQ(cluster.Get(kC, "k"), "w");
-  cluster.Kill(kD);
-  EXPECT_EQ(cluster.Put(kB, "k", "x"), "kTimedOut");
-  for (const NodeId node : {kA, kB, kC}) EXPECT_TRUE(cluster.Tell(node)->contradictions.empty());
-}
-
-// Once all nodes can, the others know it by another key, and it counts again.
+// A log that has lost its end may have lost votes, so its replica signs nothing with its old key.
+// The others come to know it by another key, and it counts again.
 TEST(Pbft, ForgetfulReplicaIsMadeWhole) {
   PbftCluster cluster(6);
   ASSERT_EQ(cluster.Ask(kA, proven::Op::kClaim, ""), "nothing");

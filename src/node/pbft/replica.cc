@@ -217,8 +217,7 @@ void Replica::Accuse(const pbft::Contradiction& found) {
 bool Replica::IsSound(std::string_view bytes) const {
   if (const auto roster = proven::DecodeRosterRequest(bytes)) return Next() == *roster;
   const auto request = proven::DecodeRequest(bytes);
-  return request && request->group == keyspace_id_ && (place_.newest || !proven::IsNew(*request)) &&
-         proven::IsSigned(*request);
+  return request && request->group == keyspace_id_ && proven::IsSigned(*request);
 }
 
 bool Replica::IsSettled(std::string_view bytes) const {
@@ -264,9 +263,6 @@ Status Replica::CheckMayAsk(const proven::Request& request) const {
   }
   if (request.group != keyspace_id_) {
     return Fail(ErrorCode::kInvalidArgument, "the request is for another keyspace");
-  }
-  if (proven::IsNew(request) && !place_.newest) {
-    return Fail(ErrorCode::kUnimplemented, "not before all nodes run this version");
   }
   return Ok();
 }

@@ -42,8 +42,6 @@ class Replica final : public pbft::Service {
     std::vector<NodeId> before;   ///< who is in it without having to join, by id
     std::vector<NodeId> planned;  ///< where it is to be, by id: machines that are there
     bool joins = false;           ///< this one
-    bool newest = false;          ///< all nodes know version 7
-    bool grows = false;           ///< all nodes know that there may be more replicas than at first
     friend bool operator==(const Place&, const Place&) = default;
   };
   Replica(Host host, std::string keyspace, ShardId shard, Place place, Found found);

@@ -124,7 +124,7 @@ void Shelf::Keep(ShardId shard, const pbft::Record& record, bool lazy) {
 }
 void Shelf::Keep(ShardId shard, const proven::Lineage& lineage) {
   const proven::Roster& current = lineage.current();
-  // As earlier versions read it, while there may be some.
+  // The first roster has no predecessors to prove it.
   if (current.number == 0) return Append(shard, kRoster, proven::Encode(current));
   Append(shard, kLineage, proven::Encode(lineage));
 }

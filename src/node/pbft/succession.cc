@@ -40,7 +40,7 @@ std::vector<NodeId> Replica::Others() const {
 /// The roster that is to come next, as the cluster map and the machines' own words have it;
 /// nullopt: none, or somebody's word is missing.
 std::optional<proven::Roster> Replica::Next() const {
-  if (!place_.newest || !core_ || place_.planned.empty()) return std::nullopt;
+  if (!core_ || place_.planned.empty()) return std::nullopt;
   const Instant now = host_.world.Now();
   const auto key_of = [&](NodeId replica) -> const std::string* {
     const auto heard = heard_.find(replica);
@@ -62,7 +62,7 @@ std::optional<proven::Roster> Replica::Next() const {
     return next;
   }
   // Three more for each one more that may lie: all of them together.
-  if (place_.grows && leaver == next.keys.end() && place_.planned.size() > next.keys.size() &&
+  if (leaver == next.keys.end() && place_.planned.size() > next.keys.size() &&
       place_.planned.size() % 3 == 1) {
     proven::Roster larger = next;
     for (const NodeId replica : place_.planned) {
@@ -140,7 +140,7 @@ Task<void> Replica::AskForKeys() {
 Task<void> Replica::KeepRoster() {
   for (;;) {
     co_await runtime::Sleep(host_.world.executor(), kLook);
-    if (!found_.lineage || !place_.newest || stopped_) continue;
+    if (!found_.lineage || stopped_) continue;
     // Before it follows anybody: it may have signed for later rosters, too.
     if (std::exchange(found_.forgotten, false)) {
       host_.lost.Begin(keyspace_);

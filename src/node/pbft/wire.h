@@ -11,7 +11,6 @@ inline constexpr ShardId kJournal{4};  ///< a WAL place, among those of journal.
 enum class Asked : char {
   kKey = 'k',    ///< shard: the replica's public key, and the roster that it knows
   kState = 's',  ///< shard, place, last row: a proof of the state, and the rows after that one
-  // Since version 7 of clusters:
   kLineage = 'l',   ///< shard: who has ordered it, one after the other
   kOtherKey = 'n',  ///< shard: the sender has another key than it had
 };

@@ -4,7 +4,6 @@
 #include <utility>
 #include <vector>
 
-#include "base/feature.h"
 #include "coterie/peer.pb.h"
 #include "keyspace/traits.h"
 #include "model/kv/store.h"
@@ -91,9 +90,7 @@ runtime::Task<void> PrimaryKeyspaces::FollowLoop() {
 void PrimaryKeyspaces::MindDrain(const placement::ClusterMap& map) {
   const auto self = map.nodes.find(host_.self);
   const bool drained = self != map.nodes.end() && self->second.draining;
-  if (!drained || !HasFeature(map.active_version, Feature::kLostWritesCall) ||
-      lost_->shards().empty())
-    return;
+  if (!drained || lost_->shards().empty()) return;
   for (const auto& [id, node] : map.nodes) {
     if (node.draining || !host_.transport.connected(id)) continue;
     const auto [handed, fresh] = handed_.try_emplace(id, lost_->kept());

@@ -3,7 +3,6 @@
 #include <algorithm>
 #include <vector>
 
-#include "base/feature.h"
 #include "keyspace/traits.h"
 #include "node/control/apply_alter.h"
 #include "placement/sites.h"
@@ -144,7 +143,7 @@ void PrimaryReplicas::MindRelays(const placement::ClusterMap& map, AppointedRepl
     here.cascade = {};
     return;
   }
-  if (state.idle || !HasFeature(map.active_version, Feature::kPrimaryRelays)) return;
+  if (state.idle) return;
   // Less than a lease: whoever is gone around stays in sync.
   const Duration patience = host_.lease * 2 / 5;
   std::vector<primary::Cascade::Copy> copies;

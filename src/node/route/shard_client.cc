@@ -7,7 +7,6 @@
 #include <utility>
 
 #include "base/contains.h"
-#include "base/feature.h"
 #include "clock/wall_interval.h"
 #include "keyspace/sites.h"
 #include "keyspace/traits.h"
@@ -54,10 +53,8 @@ bool ReadsAsSeen(const ClientSession& session) {
 bool NeedsSession(const ForwardedRequest& request, const View& view,
                   const placement::Shard& shard) {
   if (request.session == nullptr) return false;
-  const std::uint32_t version = view.map->active_version;
-  if (IsLog(view))
-    return HasFeature(version, Feature::kLogSessions) && ReadsAsSeen(*request.session);
-  if (!Merges(view) || !HasFeature(version, Feature::kSessions)) return false;
+  if (IsLog(view)) return ReadsAsSeen(*request.session);
+  if (!Merges(view)) return false;
   if (request.session->read) return ReadsAsSeen(*request.session);
   const keyspace::Promise& promise = view.keyspace->promise;
   return promise.read + promise.write <= shard.replicas.size();

@@ -39,7 +39,7 @@ class VersionRelay {
   /// upstream. Errors: kConnectFailed, kMalformed, and those of Peers::Call.
   runtime::Task<Result<Confirmation>> Poll(ShardId shard);
   /// Waits until the copy on `node` has at least that version. It needs no relay on this reactor.
-  /// Requires: format version 12 is active, and `version` > 0. Errors: those of Peers::Call.
+  /// Requires: `version` > 0. Errors: those of Peers::Call.
   static runtime::Task<Status> AwaitCopyOn(Peers* peers, NodeId node, Method method, ShardId shard,
                                            std::uint64_t version, Instant deadline);
 

@@ -2,7 +2,6 @@
 
 #include <vector>
 
-#include "base/feature.h"
 #include "coterie/control.pb.h"
 #include "node/host/move_rate.h"
 #include "node/settings/live_settings.h"
@@ -44,11 +43,8 @@ struct Balancer::Parts {
   }
 
   runtime::Task<void> MarkDeadNodes() {
+    if (*repair_delay == Duration::zero() || uplink.table() == nullptr) co_return outages.Reset();
     const placement::ClusterMapPtr map = control.map();
-    if (*repair_delay == Duration::zero() || uplink.table() == nullptr ||
-        !HasFeature(map->active_version, Feature::kDeadNodes)) {
-      co_return outages.Reset();
-    }
     const auto reachable = [this](NodeId node) { return node == self || peers.connected(node); };
     const std::vector<NodeId> overdue = outages.Probe(*map, reachable, world.Now(), *repair_delay);
     for (const NodeId node : overdue) {

@@ -7,7 +7,6 @@
 #include <utility>
 #include <vector>
 
-#include "base/feature.h"
 #include "keyspace/redis_database.h"
 #include "keyspace/traits.h"
 #include "model/kv/redis_model.h"
@@ -35,8 +34,7 @@ constexpr int kSparseQuiesceAfterHeartbeats = 3;
 /// All nodes must agree on this, and it must never become false again: a follower that expects more
 /// heartbeats than its leader sends wakes the group over and over.
 bool WantsSparseTimers(const placement::ClusterMap& map) {
-  return HasFeature(map.active_version, Feature::kManyRangeShards) &&
-         (map.large || map.next_shard > kSparseAfterShards);
+  return map.large || map.next_shard > kSparseAfterShards;
 }
 
 /// Whether the promises differ in more than the number of shards, which each split changes.
@@ -166,7 +164,7 @@ runtime::Task<Status> RaftGroups::Follow() {
     return std::tie(one.keyspace->promise.name, one.shard->begin, one.shard->id);
   });
   for (const Missing& one : missing) COT_CO_TRY(co_await OpenIfReady(one.keyspace, one.shard->id));
-  if (control_ != nullptr) UseFeatures(control_->replica(), *map);
+  if (control_ != nullptr) control_->replica().snapshots().replay().Enable(archive_);
   UpdateQuotaConditions(*map);
   followed_ = map->version;
   co_return Ok();
@@ -210,18 +208,11 @@ runtime::Task<Status> RaftGroups::OpenIfReady(const placement::Keyspace* keyspac
   co_return co_await OpenGroup(keyspace, shard);
 }
 
-void RaftGroups::UseFeatures(RaftReplica& replica, const placement::ClusterMap& map) {
-  if (HasFeature(map.active_version, Feature::kRecordsOnWire)) replica.SendRecords();
-  if (HasFeature(map.active_version, Feature::kBulkConnections)) {
-    replica.snapshots().replay().Enable(archive_);
-  }
-}
-
 void RaftGroups::Configure(ShardId shard) {
   const placement::ClusterMapPtr map = control_state_.map();
   ModelGroup& group = *groups_.at(shard);
   RaftReplica& replica = group.group().replica();
-  UseFeatures(replica, *map);
+  replica.snapshots().replay().Enable(archive_);
   Duration quiesce_after = host_.config.quiesce_after;
   if (sparse_ && shard != kMainShard && !replica.IsAppointed()) {
     replica.UseSparseTimers();
@@ -229,12 +220,9 @@ void RaftGroups::Configure(ShardId shard) {
     quiesce_after =
         std::min(quiesce_after, kSparseQuiesceAfterHeartbeats * host_.config.heartbeat_interval);
   }
-  if (HasFeature(map->active_version, Feature::kQuiescence)) replica.SetQuiesceAfter(quiesce_after);
+  replica.SetQuiesceAfter(quiesce_after);
   const placement::Keyspace* const keyspace = map->KeyspaceOf(shard);
   if (keyspace == nullptr) return;
-  if (group.kv() != nullptr && HasFeature(map->active_version, Feature::kRedisResidentRecords)) {
-    kv::UseResidentFormat(group.kv()->store());
-  }
   ApplySettings(group, keyspace->promise, *control_state_.policy());
   if (shard != kMainShard && IsMoving(*keyspace->shards.Find(shard))) moving_.insert(shard);
 }

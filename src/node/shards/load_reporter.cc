@@ -5,7 +5,6 @@
 #include <utility>
 #include <vector>
 
-#include "base/feature.h"
 #include "keyspace/traits.h"
 #include "node/control/apply.h"
 #include "node/host/disk_watch.h"
@@ -126,7 +125,7 @@ runtime::Task<void> LoadReporter::Loop() {
     // Also before reports may be sent: a group that is idle by then would not be found.
     co_await SampleShards();
     co_await MeasureShards();
-    if (!HasFeature(control_.map()->active_version, Feature::kLoadReports)) continue;
+    if (control_.map()->version == 0) continue;  // it has not joined yet
     co_await SampleDisk();
     const Control::Leader leader = control_.leader();
     if (leader.node == NodeId()) continue;

@@ -3,7 +3,6 @@
 #include <algorithm>
 #include <utility>
 
-#include "base/feature.h"
 #include "keyspace/events.h"
 #include "keyspace/streams.h"
 #include "keyspace/traits.h"
@@ -141,10 +140,7 @@ runtime::Task<Status> RaftGroups::Open(bool map_may_be_old) {
   for (const bool streams : {false, true}) {
     COT_CO_ASSIGN(const bool exists,
                   co_await comparer_->LoadMarks(SpaceDir(host_.config.data_dir, streams)));
-    const bool wanted = streams || control_ == nullptr
-                            ? exists
-                            : HasFeature(host_.config.version, Feature::kSharedEngine);
-    if (wanted) COT_CO_TRY(co_await SpaceFor(streams));
+    if (exists || (!streams && control_ != nullptr)) COT_CO_TRY(co_await SpaceFor(streams));
   }
   if (control_ != nullptr) {
     COT_CO_TRY(co_await OpenKv(kMainShard, GroupStart{first_}));
@@ -214,9 +210,8 @@ runtime::Task<Result<std::unique_ptr<storage::EngineSpace>>> RaftGroups::OpenSpa
   const std::string dir = SpaceDir(host_.config.data_dir, streams);
   if (!streams) co_return co_await storage::EngineSpace::Open(host_.world, engines_, dir);
   storage::segments::Options options;
-  options.separates = [this](std::string_view key) {
-    return storage::EngineSpace::WithoutRegion(key).starts_with(streams::layout::kBatches) &&
-           HasFeature(control_state_.map()->active_version, Feature::kSegmentFiles);
+  options.separates = [](std::string_view key) {
+    return storage::EngineSpace::WithoutRegion(key).starts_with(streams::layout::kBatches);
   };
   // Pending batches take the place of the memtables that they bypass.
   const MemoryShares shares =
@@ -257,14 +252,10 @@ runtime::Task<Status> RaftGroups::OpenEvents(ShardId shard, GroupStart start) {
   co_return Ok();
 }
 
-// What an older version of this program would have to go on with stays as that knows it.
 runtime::Task<Result<std::unique_ptr<storage::EngineHome>>> RaftGroups::HomeOf(ShardId shard) {
-  const std::string dir = GroupDir(host_.config, shard);
-  COT_CO_ASSIGN(const bool apart, co_await host_.world.disk().Exists(dir));
-  const bool may_move = HasFeature(control_state_.map()->active_version, Feature::kSharedEngine);
-  if (space_ == nullptr || (apart && !may_move)) {
-    co_return std::make_unique<storage::DirectoryHome>(host_.world, engines_, dir);
-  }
+  COT_ASSERT(space_ != nullptr);
+  COT_CO_ASSIGN(const bool apart,
+                co_await host_.world.disk().Exists(GroupDir(host_.config, shard)));
   if (apart) COT_CO_TRY(co_await TakeOver(shard));
   co_return space_->HomeOf(shard.value);
 }
@@ -459,8 +450,7 @@ std::optional<GroupPlan> RaftGroups::PlanOf(ShardId id) const {
     to.push_back(replica.node);
   }
   // A successor must get through its wait before the other replicas campaign again.
-  plan.leases = id != kControlShard && HasFeature(map->active_version, Feature::kLeaderLeases) &&
-                host_.config.election_timeout >= 5 * raft::kLeaseDuration &&
+  plan.leases = id != kControlShard && host_.config.election_timeout >= 5 * raft::kLeaseDuration &&
                 WantsLeaderLeases(*control_state_.policy(), map->KeyspaceOf(id)->promise.name);
   if (!everywhere) {
     plan.learners = shard->non_voters;

@@ -169,9 +169,8 @@ class RaftGroups final : public Kind {
   void Review(ShardId shard);
   /// A shard that cannot be opened yet stays pending.
   runtime::Task<Status> OpenIfReady(const placement::Keyspace* keyspace, ShardId shard);
-  /// Gives an open group what the map's version and settings say.
+  /// Gives an open group what the map's settings say.
   void Configure(ShardId shard);
-  void UseFeatures(RaftReplica& replica, const placement::ClusterMap& map);
   void UpdateQuotaConditions(const placement::ClusterMap& map);
   std::vector<Move> FinishedMoves();
   runtime::Task<void> ReportMove(Control* control, Move move, Instant deadline);

@@ -6,7 +6,6 @@
 #include <iterator>
 #include <utility>
 
-#include "base/feature.h"
 #include "coterie/control.pb.h"
 #include "node/control/apply_ranges.h"
 #include "node/host/move_rate.h"
@@ -27,18 +26,9 @@ constexpr Duration kFileLook = 1ms;  // for a file that is written off the react
 constexpr Duration kPatience = 2s;
 
 /// Runs on the first reactor. An earlier leader of `right` may have ended the split already.
-runtime::Task<Status> ProposeEndOfSplit(Control* control, const ControlState* state, ShardId right,
-                                        Instant deadline) {
-  const bool has_flag = HasFeature(state->map()->active_version, Feature::kIndivisibleShards);
-  if (!has_flag) {
-    // The command would end a merge too, so it must not rest on an outdated map.
-    COT_CO_TRY(co_await control->Newest(deadline));
-    const auto border = state->borders().find(right);
-    if (border == state->borders().end() || border->second.work != Border::Work::kSplit)
-      co_return Ok();
-  }
+runtime::Task<Status> ProposeEndOfSplit(Control* control, ShardId right, Instant deadline) {
   control::Command command;
-  command.set_end_border_work(right.value | (has_flag ? kEndsOnlySplit : 0));
+  command.set_end_border_work(right.value | kEndsOnlySplit);
   co_return co_await control->ProposeCommand(command.SerializeAsString(), deadline);
 }
 }  // namespace
@@ -113,11 +103,9 @@ runtime::Task<Status> RangeBorders::Split(Place place) {
     if (status.leader == NodeId() && leads) (void)right->group().replica().LeaderToAsk();
     if (!status.leading) co_return Ok();
     const Instant deadline = host_.world.Now() + kPatience;
-    if (control_ != nullptr)
-      co_return co_await ProposeEndOfSplit(proposer_, &state_, place.right, deadline);
+    if (control_ != nullptr) co_return co_await ProposeEndOfSplit(proposer_, place.right, deadline);
     const auto end_there = [shard = place.right, deadline](const Reactor& first) {
-      const RangeBorders& borders = first.groups->borders();
-      return ProposeEndOfSplit(borders.proposer_, &borders.state_, shard, deadline);
+      return ProposeEndOfSplit(first.groups->borders().proposer_, shard, deadline);
     };
     co_return co_await locator_.Ask<void>(0, deadline, end_there);
   }
@@ -299,7 +287,6 @@ runtime::Task<Result<txn::Reply>> RangeBorders::Tell(std::string name) {
                         return runtime::Ready<txn::Reply>(there.groups->borders().TellHere(name));
                       }));
     reply.mutable_loads()->MergeFrom(more.loads());
-    if (more.wanted()) reply.set_wanted(true);
   }
   co_return reply;
 }
@@ -317,7 +304,6 @@ txn::Reply RangeBorders::TellHere(const std::string& name) const {
       const RangeGroup* const here = find_(shard.id);
       if (here == nullptr || !here->leading()) continue;
       *reply.add_loads() = here->load();
-      if (here->has_old_reader()) reply.set_wanted(true);
     }
   }
   return reply;

@@ -5,7 +5,6 @@
 #include <optional>
 #include <utility>
 
-#include "base/feature.h"
 #include "node/ordered/snapshot_transfer.h"
 #include "node/shards/range_group.h"
 #include "resilience/backoff.h"
@@ -26,14 +25,9 @@ Result<bool> RangeGroup::PrepareSplit(const txn::Split& split) {
 runtime::Task<Result<txn::Reply>> RangeGroup::Govern(txn::Request request, Term term,
                                                      Instant deadline) {
   if (!Leads(term)) co_return Fail(ErrorCode::kNotLeader);
-  const bool hands_over = HasFeature(among_.active_version(), Feature::kLockHandover);
-  if (hands_over && (request.has_lead() || request.has_split()) && caught_up_ != term) {
+  if ((request.has_lead() || request.has_split()) && caught_up_ != term) {
     COT_CO_TRY(co_await CatchUp(term, deadline));
     if (!Leads(term)) co_return Fail(ErrorCode::kNotLeader);
-  }
-  if (request.has_lead() && !hands_over) {
-    COT_CO_TRY(co_await replica().TransferLeadership(NodeId(request.lead().node()), deadline));
-    co_return txn::Reply();
   }
   if (request.has_halve()) {
     auto middle = co_await Halve(deadline);
@@ -149,8 +143,6 @@ txn::ShardLoad RangeGroup::load() const {
   load.set_leader(host_.self.value);
   load.set_bytes(store_.bytes());
   load_.Tell(world_.Now(), load);
-  // Moving the leader of a busy shard would cost its transactions their locks.
-  if (!HasFeature(among_.active_version(), Feature::kLockHandover)) load.clear_gateway();
   return load;
 }
 

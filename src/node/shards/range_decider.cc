@@ -3,7 +3,6 @@
 #include <set>
 #include <utility>
 
-#include "base/feature.h"
 #include "clock/wall_interval.h"
 #include "node/control/apply.h"
 #include "node/control/batch.h"
@@ -18,7 +17,6 @@ using placement::RangeStep;
 
 namespace {
 constexpr Duration kDecideInterval = 1s;
-constexpr Duration kLoadPollTimeout = 1s;
 constexpr Duration kDecisionTimeout = 5s;
 constexpr std::size_t kRangeStepsAtOnce = 64;
 /// A border that balances a load stays for so long after that has ceased: it may come back.
@@ -60,14 +58,9 @@ std::vector<std::string> RangeDecider::DueKeyspaces(LoadTable& table) {
 }
 
 runtime::Task<void> RangeDecider::Decide(std::string name) {
-  placement::ClusterLoad load;
-  if (!HasFeature(state_.map()->active_version, Feature::kLoadReports)) {
-    load = co_await PollLoads(name);
-  } else if (const LoadTable* const table = uplink_.table()) {
-    load = table->Snapshot(host_.world.Now());
-  } else {
-    co_return;
-  }
+  const LoadTable* const table = uplink_.table();
+  if (table == nullptr) co_return;
+  const placement::ClusterLoad load = table->Snapshot(host_.world.Now());
   const placement::Keyspace* const keyspace = state_.map()->Find(name);
   if (keyspace == nullptr || keyspace->promise.partition != keyspace::Partition::kRange) co_return;
   const std::uint64_t now_ms = clock::MiddleMs(host_.world.WallNow());
@@ -86,40 +79,9 @@ runtime::Task<void> RangeDecider::Decide(std::string name) {
     std::erase_if(plan.steps,
                   [](const RangeStep& step) { return step.what == RangeStep::What::kLead; });
   }
-  const bool finished =
-      load.from_reports && load.complete && judged && plan.steps.empty() && !plan.old_reader;
+  const bool finished = load.complete && judged && plan.steps.empty() && !plan.old_reader;
   due_ms_[name] = finished ? plan.next_release_ms : 0;
   co_await CarryOut(std::move(name), std::move(plan.steps), &load);
-}
-
-runtime::Task<placement::ClusterLoad> RangeDecider::PollLoads(std::string keyspace) {
-  placement::ClusterLoad load;
-  const placement::ClusterMapPtr map = state_.map();
-  txn::Request request;
-  request.mutable_tell()->set_keyspace(keyspace);
-  const std::string body = request.SerializeAsString();
-  for (const auto& [node, info] : map->nodes) {
-    txn::Reply reply;
-    if (node == host_.self) {
-      reply = (co_await borders_.Tell(keyspace)).value_or(txn::Reply());
-    } else if (host_.transport.connected(node)) {
-      const Instant deadline = host_.world.Now() + kLoadPollTimeout;
-      const auto response =
-          co_await host_.transport.Call(node, Method::kRange, body, deadline, kControlShard);
-      if (!response || !reply.ParseFromString(*response)) continue;
-    } else {
-      load.nodes[node].unreachable = true;
-    }
-    for (const txn::ShardLoad& shard : reply.loads()) {
-      load.shards[ShardId(shard.shard())] = {.leader = NodeId(shard.leader()),
-                                             .bytes = shard.bytes(),
-                                             .requests = shard.requests(),
-                                             .balanced = shard.balanced(),
-                                             .gateway = NodeId(shard.gateway()),
-                                             .old_reader = reply.wanted()};
-    }
-  }
-  co_return load;
 }
 
 // A statement that is still reading must find its snapshot in the shards that it comes to later.

@@ -27,8 +27,6 @@ class RangeDecider {
  private:
   std::vector<std::string> DueKeyspaces(LoadTable& table);
   runtime::Task<void> Decide(std::string name);
-  /// Asks every node, while the cluster's version has no load reports.
-  runtime::Task<placement::ClusterLoad> PollLoads(std::string keyspace);
   runtime::Task<void> HoldHistory(std::string keyspace);
   runtime::Task<Status> JudgeQuota(std::string keyspace, std::uint64_t bytes, bool all);
   runtime::Task<void> CarryOut(std::string keyspace, std::vector<placement::RangeStep> steps,

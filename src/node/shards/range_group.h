@@ -44,7 +44,6 @@ struct RangeStart {
   std::weak_ptr<runtime::MemoryCharge>* converted_file = nullptr;
   ranges::Store::NewEngine new_engine;
   std::function<void()> moved;  ///< its log has changed its bounds
-  std::function<std::uint32_t()> active_version;
   /// Asks for the verdict on a transaction of its keyspace (RangeBorders::Inquire).
   std::function<runtime::Task<Result<txn::Transaction::Verdict>>(txn::Owner owner)> inquire;
   /// See RangeBorders::Push.

@@ -8,7 +8,6 @@
 #include <memory>
 #include <utility>
 
-#include "base/feature.h"
 #include "base/knob.h"
 #include "model/ranges/layout.h"
 #include "node/host/disk_watch.h"
@@ -67,8 +66,7 @@ bool RangeGroup::ConvertsByFile() {
     converting_.busy_until = now + (2 * kBusyShardWindow);
   const bool is_large =
       left.next_bytes >= kFileRunBytesMin.value() || left.records / left.runs >= kFileRunRecordsMin;
-  return now >= converting_.busy_until && is_large &&
-         HasFeature(among_.active_version(), Feature::kIngestedRuns);
+  return now >= converting_.busy_until && is_large;
 }
 
 runtime::Task<Result<runtime::JobStep>> RangeGroup::ConvertStep() {

@@ -4,7 +4,6 @@
 #include <algorithm>
 #include <utility>
 
-#include "base/feature.h"
 #include "clock/wall_interval.h"
 #include "node/ordered/forward.h"
 #include "node/shards/range_group.h"
@@ -115,8 +114,7 @@ void RangeGroup::SetHistory(std::uint64_t history_ms, std::uint64_t held_until_m
 void RangeGroup::NoteOldReader(const txn::Request& request) {
   const clock::HybridTime at(request.has_read() ? request.read().at() : request.refresh().after());
   if (request.read().past() || at == clock::HybridTime() || at < store_.history_begin()) return;
-  if (clock::PhysicalMs(at) + history_ms_ / 2 < clock::PhysicalMs(clock_.last()) &&
-      HasFeature(among_.active_version(), Feature::kOldReaders)) {
+  if (clock::PhysicalMs(at) + history_ms_ / 2 < clock::PhysicalMs(clock_.last())) {
     old_reader_until_ = world_.Now() + kOldReaderToldFor;
   }
 }

@@ -47,7 +47,7 @@ placement::RangeLoad ReportedLoad(const placement::ClusterMap& map,
   const placement::ShardLoad& reported = found->second;
   plan.old_reader = plan.old_reader || reported.old_reader;
   const std::string_view end = next == nullptr ? std::string_view() : next->begin;
-  if (load.from_reports && reported.end_hash != placement::KeyHash(end)) {
+  if (reported.end_hash != placement::KeyHash(end)) {
     plan.all_known = false;
     // The bytes of a shard that was split include those of its right half, until that reports.
     if (next == nullptr || !load.shards.contains(next->id)) plan.bytes += reported.bytes;

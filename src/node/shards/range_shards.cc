@@ -137,7 +137,6 @@ runtime::Task<Status> RaftGroups::OpenRange(ShardId shard, GroupStart start) {
       .converted_file = &converted_file_,
       .new_engine = [this](const txn::Split& split) { return BeginRightSide(split); },
       .moved = [this] { control_state_.changed().NotifyAll(); },
-      .active_version = [this] { return control_state_.map()->active_version; },
       .inquire = [this,
                   shard](txn::Owner owner) { return borders_->Inquire(shard, std::move(owner)); },
       .push = [this, shard](

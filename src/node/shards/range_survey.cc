@@ -5,7 +5,6 @@
 #include <algorithm>
 #include <utility>
 
-#include "base/feature.h"
 #include "model/ranges/layout.h"
 #include "node/shards/range_group.h"
 #include "storage/nonblocking_read.h"
@@ -72,8 +71,7 @@ runtime::Task<txn::Reply> RangeGroup::Halve(Instant deadline) {
   txn::Reply reply;
   if (surveying_ || std::exchange(surveyed_at_, Instant()) == Instant()) co_return reply;
   std::string middle = std::exchange(middle_, {});
-  reply.set_indivisible(middle.empty() &&
-                        HasFeature(among_.active_version(), Feature::kIndivisibleShards));
+  reply.set_indivisible(middle.empty());
   if (middle > store_.begin() && store_.Has(middle)) reply.set_next(std::move(middle));
   co_return reply;
 }

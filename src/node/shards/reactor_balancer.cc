@@ -7,7 +7,6 @@
 #include <tuple>
 #include <utility>
 
-#include "base/feature.h"
 #include "node/control/codec.h"
 #include "node/host/mutants.h"
 #include "node/shards/replica_move.h"
@@ -119,8 +118,7 @@ Task<void> ReactorBalancer::Publish(std::shared_ptr<const ControlData> data) {
 Task<Status> ReactorBalancer::Move(ShardId shard, std::size_t to) {
   const ShardLocator& locator = host_.locator;
   const std::size_t from = locator.ReactorOf(shard);
-  const bool allowed = HasFeature(host_.state.map()->active_version, Feature::kShardTable) &&
-                       locator.table()->Find(shard) != nullptr && to < locator.count();
+  const bool allowed = locator.table()->Find(shard) != nullptr && to < locator.count();
   if (!allowed || moving_ || paused_)
     co_return Fail(ErrorCode::kContended, "no move is possible now");
   if (from == to) co_return Ok();

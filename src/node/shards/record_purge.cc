@@ -81,7 +81,6 @@ runtime::Task<void> RecordPurge::Pace(std::uint64_t done) {
 
 runtime::Task<void> RecordPurge::Pass() {
   const placement::ClusterMapPtr map = host_.map();
-  if (!HasFeature(map->active_version, Feature::kRecordPurge)) co_return;
   std::map<std::string, Records> earlier = std::exchange(seen_, {});
   for (const auto& [name, keyspace] : map->keyspaces) {
     Records records;

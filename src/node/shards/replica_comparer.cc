@@ -8,7 +8,6 @@
 #include <tuple>
 #include <utility>
 
-#include "base/feature.h"
 #include "base/text.h"
 #include "base/varint_reader.h"
 #include "consensus/raft/configuration.h"
@@ -62,7 +61,6 @@ Task<void> ReplicaComparer::Run(storage::ScrubOptions options) {
   for (Instant next = world_.Now() + std::min(options_.interval, kFirstComparisonDelay);;) {
     co_await runtime::SleepUntil(world_.executor(), next);
     next = world_.Now() + options_.interval;
-    if (!HasFeature(groups_.control_state().map()->active_version, Feature::kRebuilds)) continue;
     for (const ShardId shard : std::exchange(shards, groups_.OpenShards())) {
       if (Led(shard) != nullptr) continue;
       world_.Clear(ConditionKind::kReplicasDiffer, std::to_string(shard.value));

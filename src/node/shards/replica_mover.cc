@@ -5,7 +5,6 @@
 #include <utility>
 #include <vector>
 
-#include "base/feature.h"
 #include "node/control/apply_placement.h"
 #include "node/control/batch.h"
 #include "node/shards/compute.h"
@@ -75,8 +74,7 @@ runtime::Task<Status> ReplicaMover::PlanRound() {
   planned_revision_ = table.revision();
   planned_at_ = world_.Now();
   const placement::ClusterMapPtr map = control_.map();
-  placement::ClusterLoad load;
-  if (HasFeature(map->active_version, Feature::kLoadReports)) load = table.Snapshot(planned_at_);
+  placement::ClusterLoad load = table.Snapshot(planned_at_);
   std::size_t shards = 0;
   for (const auto& [name, keyspace] : map->keyspaces) shards += keyspace.shards.size();
   if (shards > kShardsPlannedInlineMax) not_before_ = planned_at_ + kLargeRoundInterval;

@@ -79,7 +79,7 @@ struct Account {
   Actor from;
   HybridTime time;
   std::vector<OfShard> shards;
-  /// In a large cluster every other account asks for a reply. From version 11 on.
+  /// In a large cluster every other account asks for a reply.
   bool is_reply = false;
   friend bool operator==(const Account&, const Account&) = default;
 };
@@ -164,8 +164,7 @@ struct CoverRequest {
   Epoch epoch;
   VersionVector applied;
 };
-/// As DotsRequest, but the reply has mutations only if one of them changes `range`. From version 10
-/// on.
+/// As DotsRequest, but the reply has mutations only if one of them changes `range`.
 struct RangeDotsRequest {
   ShardId shard;
   Epoch epoch;
@@ -173,11 +172,11 @@ struct RangeDotsRequest {
   KeyRange range;
 };
 /// From a node to itself, before a rebuild. It stops the replicas of the shard's reactor from
-/// serving, and fails until other replicas have the shard's readable writes. From version 12 on.
+/// serving, and fails until other replicas have the shard's readable writes.
 struct SalvageRequest {
   ShardId shard;
 };
-/// The sender has given all that is left of the mutations in `applied`. From version 12 on.
+/// The sender has given all that is left of the mutations in `applied`.
 struct RaiseRequest {
   ShardId shard;
   Epoch epoch;

@@ -40,14 +40,13 @@ class DataCenterCluster : public Cluster {
       }
     }
     StartAll();
-    const std::uint32_t held = config(NodeId(1)).hold_version;
-    const std::uint32_t version = held == 0 ? node::kNewestVersion : held;
     EXPECT_TRUE(Await([&] {
       std::size_t ready = 0;
       for (const auto& [id, server] : servers()) {
         const placement::ClusterMapPtr known = server->node().control().map();
         for (const auto& [other, info] : known->nodes)
-          ready += !info.data_center.empty() && known->active_version >= version ? 1 : 0;
+          ready +=
+              !info.data_center.empty() && known->active_version == node::kNewestVersion ? 1 : 0;
       }
       return ready == layout.size() * layout.size();
     }));

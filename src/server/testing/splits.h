@@ -4,7 +4,6 @@
 
 #include <string>
 
-#include "base/feature.h"
 #include "coterie/control.pb.h"
 #include "placement/hash_range.h"
 #include "server/testing/cluster.h"
@@ -29,11 +28,7 @@ inline std::size_t CountShards(Cluster& cluster, const std::string& keyspace) {
 
 inline void CreateSplittingKeyspace(Cluster& cluster, const keyspace::Promise& promise) {
   Simulation& sim = cluster.sim();
-  EXPECT_TRUE(sim.RunUntil(
-      [&] {
-        return HasFeature(NewestControl(cluster).map()->active_version, Feature::kLeaderlessSplits);
-      },
-      60s));
+  EXPECT_TRUE(sim.RunUntil([&] { return NewestControl(cluster).map()->version != 0; }, 60s));
   const Status created =
       sim.BlockOn(NewestControl(cluster).CreateKeyspace(promise, sim.Now() + 20s));
   EXPECT_TRUE(created) << Describe(created.error());

@@ -109,14 +109,10 @@ runtime::Task<Result<KnownValues>> ReadKeysAhead(RangeTransaction* transaction,
     return operation.kind == OperationKind::kAdd && operation.key == keys.front();
   };
   if (keys.size() == 1 && std::ranges::any_of(*operations, adds)) {
-    auto locked = co_await transaction->Lock(keys, txn::LockMode::kExclusive, txn::IfLocked::kWait);
-    if (locked) {
-      known[keys.front()] = std::move(locked->front().value);
-      co_return known;
-    }
-    if (locked.error().code != ErrorCode::kUnimplemented) {
-      co_return std::unexpected(std::move(locked.error()));
-    }
+    COT_CO_ASSIGN(auto locked, co_await transaction->Lock(keys, txn::LockMode::kExclusive,
+                                                          txn::IfLocked::kWait));
+    known[keys.front()] = std::move(locked.front().value);
+    co_return known;
   }
   COT_CO_ASSIGN(auto values, co_await transaction->GetMany(keys));
   for (std::size_t n = 0; n < keys.size(); ++n) known[std::move(keys[n])] = std::move(values[n]);

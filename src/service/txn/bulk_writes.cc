@@ -2,14 +2,12 @@
 
 #include <utility>
 
-#include "base/feature.h"
 #include "service/txn/session.h"
 
 namespace coterie::node {
 
 bool Session::CanDeleteSpans(const std::vector<txn::Span>& spans) const {
-  return HasFeature(owner_.host_.control.map()->active_version, Feature::kSpanIntents) &&
-         Usable() && core_.CanDeleteSpans(spans);
+  return Usable() && core_.CanDeleteSpans(spans);
 }
 
 runtime::Task<Result<bool>> Session::DeleteSpans(std::vector<txn::Span> spans) {

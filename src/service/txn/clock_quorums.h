@@ -12,7 +12,7 @@
 
 namespace coterie::node {
 
-/// A node that is asked for its clock, or before version 12 the leader of a shard.
+/// A node that is asked for its clock, or the leader of a shard.
 struct ClockSource {
   NodeId node{};
   ShardId shard{};

@@ -2,7 +2,6 @@
 
 #include <utility>
 
-#include "base/feature.h"
 #include "service/txn/session.h"
 #include "service/txn/snapshot_clock.h"
 #include "service/txn/transactions.h"
@@ -120,10 +119,6 @@ runtime::Task<void> Transactions::ReleaseIfOrphaned(ShardId shard, txn::Owner ho
     if (reply) break;
   }
   checked_holders_.erase(checked);
-}
-
-bool Transactions::AllKnowLocks() const {
-  return HasFeature(host_.control.map()->active_version, Feature::kLocks);
 }
 
 }  // namespace coterie::node

@@ -4,7 +4,6 @@
 #include <utility>
 
 #include "base/assert.h"
-#include "base/feature.h"
 #include "resilience/backoff.h"
 #include "service/txn/transactions.h"
 #include "txn/range_removal.h"
@@ -23,9 +22,6 @@ runtime::Task<Status> Look(RangeTransaction* transaction, std::string key) {
 
 runtime::Task<Status> Transactions::DeleteRange(std::string keyspace, std::string begin,
                                                 std::string end, Instant deadline) {
-  if (!HasFeature(host_.control.map()->active_version, Feature::kRangeTombstones)) {
-    co_return Fail(ErrorCode::kUnimplemented, "range tombstones, before all nodes are upgraded");
-  }
   COT_ASSERT(!end.empty());
   txn::Span span;
   span.set_begin(std::move(begin));

@@ -120,17 +120,9 @@ class Held final : public OpenTransaction, public LargeTransaction {
   LargeTransaction* large() override { return this; }
 
   // LargeTransaction
-  bool IsAvailable() const override { return session_->AllStream(); }
   bool IsFull(std::size_t bytes_max) const override { return session_->IsFull(bytes_max); }
   runtime::Task<Status> Flush(txn::Span span) override { return session_->Flush(std::move(span)); }
   bool streams() const override { return session_->streams(); }
-  bool FlushLosesSavepoint() const override { return session_->FlushLosesSavepoint(); }
-  bool CanRollBackTo(Savepoint savepoint) const override {
-    return session_->buffer().CanGoBack(savepoint);
-  }
-  runtime::Task<Result<bool>> LockSpan(txn::Span span, bool ignores_writers) override {
-    return session_->LockSpan(std::move(span), ignores_writers);
-  }
   bool CanDeleteSpans(const std::vector<txn::Span>& spans) const override {
     return session_->CanDeleteSpans(spans);
   }

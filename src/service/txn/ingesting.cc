@@ -6,7 +6,6 @@
 #include <optional>
 #include <utility>
 
-#include "base/feature.h"
 #include "clock/wall_interval.h"
 #include "coterie/control.pb.h"
 #include "node/control/borders.h"
@@ -159,16 +158,9 @@ class BlockSender {
   std::optional<Error> error_;
 };
 
-bool Transactions::CanIngest() const {
-  return HasFeature(host_.control.map()->active_version, Feature::kIngestion);
-}
-
 Task<Result<std::vector<std::string>>> Transactions::Ingest(std::string keyspace,
                                                             std::vector<std::string> blocks,
                                                             Instant deadline) {
-  if (!CanIngest()) {
-    co_return Fail(ErrorCode::kUnimplemented, "sorted blocks, before all nodes are upgraded");
-  }
   COT_CO_ASSIGN(const RoutesPtr routes, RoutesOf(keyspace));
   BlockSender sender(*this, std::move(keyspace), deadline);
   for (std::string& block : blocks) COT_CO_TRY(sender.Add(std::move(block)));

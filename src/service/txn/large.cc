@@ -1,9 +1,8 @@
-// When a transaction streams its writes to the shards, and its span locks.
+// When a transaction streams its writes to the shards.
 
 #include <algorithm>
 #include <utility>
 
-#include "base/feature.h"
 #include "base/knob.h"
 #include "node/kind/large_transaction.h"
 #include "service/txn/session.h"
@@ -20,18 +19,9 @@ constexpr Knob kBlockFlushBytes("txn.block_flush_bytes", 512U << 10, 128);
 constexpr std::uint64_t kBlockFlushPages = 64;
 }  // namespace
 
-bool Session::AllStream() const {
-  return HasFeature(owner_.host_.control.map()->active_version, Feature::kStreamedTransactions);
-}
-
-bool Session::AllNumberWrites() const {
-  return HasFeature(owner_.host_.control.map()->active_version, Feature::kWriteSequences);
-}
-
 bool Session::IsFull(std::size_t bytes_max) const {
   const txn::Writes& writes = core_.writes();
   if (writes.all().size() >= kFirstFlushKeys || writes.bytes() >= kFirstFlushBytes) return true;
-  if (FlushLosesSavepoint()) return false;
   if (writes.bytes() >= bytes_max) return true;
   const bool has_many =
       writes.all().size() >= kFlushKeys.value() || writes.bytes() >= kFlushBytes.value();
@@ -40,22 +30,14 @@ bool Session::IsFull(std::size_t bytes_max) const {
     return true;
   if (!has_many) return false;
   if (!core_.streams()) return core_.locked_keys() >= kFirstFlushLocks;
-  return !core_.flushes_blocks() || writes.bytes() >= kBlockFlushBytes.value() ||
-         core_.unflushed_pages() >= kBlockFlushPages;
+  return writes.bytes() >= kBlockFlushBytes.value() || core_.unflushed_pages() >= kBlockFlushPages;
 }
 
 runtime::Task<Status> Session::Flush(txn::Span span) {
   COT_CO_TRY(Usable());
-  core_.Flush(std::move(span), owner_.Tick(), AllNumberWrites());
+  core_.Flush(std::move(span), owner_.Tick());
   if (core_.streams() && !std::exchange(beats_, true)) scope_.Spawn(BeatLoop());
   co_return co_await Drive();
-}
-
-runtime::Task<Result<bool>> Session::LockSpan(txn::Span span, bool ignores_writers) {
-  COT_CO_TRY(Usable());
-  core_.LockSpan(span, ignores_writers ? txn::IfLocked::kSkip : txn::IfLocked::kFail);
-  COT_CO_TRY(co_await Drive());
-  co_return core_.TakeLocked().has_value();
 }
 
 }  // namespace coterie::node

@@ -7,7 +7,6 @@
 #include <utility>
 #include <vector>
 
-#include "base/feature.h"
 #include "keyspace/placement_rules.h"
 #include "node/control/apply_placement.h"
 #include "placement/confinement.h"
@@ -105,8 +104,6 @@ class SpanPlacer {
     if (keyspace::IsDefault(placement_)) co_return Ok();
     COT_CO_TRY(co_await host_.control.Newest(deadline_));
     const placement::ClusterMapPtr map = host_.control.map();
-    if (!HasFeature(map->active_version, Feature::kPlacement))
-      co_return Fail(ErrorCode::kUnimplemented, "Upgrade all nodes before you set a placement.");
     COT_CO_ASSIGN(const placement::Keyspace* const keyspace, FindIn(*map));
     COT_CO_TRY(placement::SpanPlacement(*map, *keyspace, placement_));
     co_return Ok();

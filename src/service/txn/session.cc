@@ -3,7 +3,6 @@
 #include <algorithm>
 #include <utility>
 
-#include "base/feature.h"
 #include "base/knob.h"
 #include "runtime/span.h"
 #include "storage/write_stall.h"
@@ -128,9 +127,6 @@ runtime::Task<Result<std::vector<ScanPage>>> Session::ScanMany(std::vector<ScanP
     co_return Fail(ErrorCode::kTooManyOperations,
                    "A scan may have at most " + std::to_string(kPartsMax) + " ranges.");
   }
-  if (std::ranges::any_of(parts, &ScanPart::reverse) && !owner_.AllKnowLocks()) {
-    co_return Fail(ErrorCode::kUnimplemented, "scans in reverse, before all nodes are upgraded");
-  }
   if (parts.empty()) co_return std::vector<ScanPage>();
   if (needs_snapshot()) COT_CO_TRY(co_await FixSnapshotBefore(parts.front().begin));
   runtime::Waits* const waits = co_await runtime::CurrentWaits();
@@ -213,16 +209,10 @@ Status Session::Put(std::string key, std::string value) {
   return core_.Put(std::move(key), std::move(value));
 }
 
-bool Session::AllKnowConditions() const {
-  return HasFeature(owner_.host_.control.map()->active_version, Feature::kConditionalWrites);
-}
-
 Status Session::PutIfAbsent(std::string key, std::string value) {
   COT_TRY(Usable());
-  if (!CanPutIfAbsent()) {
-    return Fail(ErrorCode::kUnimplemented,
-                "a conditional write after a flush or before version 11");
-  }
+  if (!CanPutIfAbsent())
+    return Fail(ErrorCode::kUnimplemented, "a conditional write after a flush");
   COT_TRY(memory_.ReserveWrite(key.size() + value.size()));
   return core_.PutIfAbsent(std::move(key), std::move(value));
 }
@@ -245,9 +235,6 @@ runtime::Task<Result<std::vector<Session::Locked>>> Session::Lock(std::vector<st
                                                                   txn::LockMode mode,
                                                                   txn::IfLocked if_locked) {
   COT_CO_TRY(Usable());
-  if (!owner_.AllKnowLocks()) {
-    co_return Fail(ErrorCode::kUnimplemented, "locks, before all nodes are upgraded");
-  }
   if (needs_snapshot() && !keys.empty()) COT_CO_TRY(co_await FixSnapshotBefore(keys.front()));
   COT_CO_TRY(memory_.ReserveLocks(keys));
   COT_CO_TRY(core_.Lock(std::move(keys), mode, if_locked));
@@ -269,7 +256,7 @@ runtime::Task<Status> Session::ConfirmLocks() {
 }
 
 runtime::Task<Status> Session::LockAhead(std::vector<std::string> keys) {
-  if (keys.empty() || !owner_.AllKnowLocks()) co_return Ok();
+  if (keys.empty()) co_return Ok();
   COT_CO_ASSIGN(std::vector<Locked> locked,
                 co_await Lock(std::move(keys), txn::LockMode::kExclusive, txn::IfLocked::kWait));
   for (Locked& one : locked) {
@@ -302,9 +289,6 @@ runtime::Task<Status> Session::AdvanceTo(clock::HybridTime at) {
 
 runtime::Task<Status> Session::RollBackTo(Savepoint savepoint) {
   COT_CO_TRY(Usable());
-  if (!core_.writes().CanGoBack(savepoint)) {
-    co_return Fail(ErrorCode::kUnimplemented, "a rollback of writes that were flushed");
-  }
   // The commit will not check the locks that are released here.
   if (core_.has_unconfirmed_locks()) {
     core_.ConfirmLocks();
@@ -420,7 +404,7 @@ void Session::Dispatch() {
     AnnounceCommitTime(request);
     if (call.read_ahead) {
       scope_.Spawn(runtime::Traced(trace_, DeliverEarly(std::move(call))));
-    } else if (reads && owner_.AllKnowLocks()) {
+    } else if (reads) {
       together[call.shard].push_back(std::move(call));
     } else {
       scope_.Spawn(runtime::Traced(trace_, Deliver(std::move(call))));
@@ -434,7 +418,6 @@ void Session::Dispatch() {
 
 void Session::MarkIfReclaiming(txn::Request& request) const {
   if (reclaiming_.empty() || request.write().mutations().empty()) return;
-  if (!HasFeature(owner_.host_.control.map()->active_version, Feature::kReclaimingWrites)) return;
   const auto allowed = [this](const txn::Mutation& mutation) {
     return mutation.removed() || std::ranges::any_of(reclaiming_, [&](const std::string& prefix) {
              return mutation.key().starts_with(prefix);
@@ -500,8 +483,7 @@ runtime::Task<void> Session::DeliverTogether(std::vector<txn::Transaction::Call>
 // A transaction that streams resolves whole pages, and one that has aborted blocks others.
 bool Session::GoesInBatch(const txn::Request& request) const {
   return (request.has_commit() || request.has_resolve() || request.has_forget()) &&
-         core_.fate() == txn::Fate::kCommitted && !core_.streams() &&
-         HasFeature(owner_.host_.control.map()->active_version, Feature::kBatchedResolution);
+         core_.fate() == txn::Fate::kCommitted && !core_.streams();
 }
 
 runtime::Task<void> Session::Deliver(txn::Transaction::Call call) {

@@ -43,9 +43,7 @@ class Session final : public RangeTransaction {
   void Release(Savepoint savepoint) override {
     if (Usable()) core_.Release(savepoint);
   }
-  void AllowLargeValues() override {
-    if (AllStream()) core_.AllowLargeValues();
-  }
+  void AllowLargeValues() override { core_.AllowLargeValues(); }
   runtime::Task<Result<bool>> SameSince(std::vector<txn::Span> spans,
                                         clock::HybridTime since) override;
   void AllowWhenFull(std::string_view prefix) override { reclaiming_.emplace(prefix); }
@@ -80,12 +78,10 @@ class Session final : public RangeTransaction {
   }
   void TrackRows(std::shared_ptr<txn::TrackedRows> rows) { core_.TrackRows(std::move(rows)); }
   Status RemoveRow(std::string key, txn::Departure::Kind kind, std::string_view destination);
-  bool CanPutIfAbsent() const { return AllKnowConditions() && !core_.streams(); }
+  bool CanPutIfAbsent() const { return !core_.streams(); }
   Status PutIfAbsent(std::string key, std::string value);
   const std::string& existing_key() const { return core_.existing_key(); }
-  void DeferLockConfirmation(bool defers) {
-    core_.DeferLockConfirmation(defers && AllKnowConditions());
-  }
+  void DeferLockConfirmation(bool defers) { core_.DeferLockConfirmation(defers); }
   bool has_unconfirmed_locks() const { return core_.has_unconfirmed_locks(); }
   runtime::Task<Status> ConfirmLocks();
   std::vector<txn::Blocker> Blockers() const { return core_.Blockers(); }
@@ -110,10 +106,6 @@ class Session final : public RangeTransaction {
   bool IsFull(std::size_t bytes_max) const;
   runtime::Task<Status> Flush(txn::Span span);
   bool streams() const { return core_.streams(); }
-  const txn::Writes& buffer() const { return core_.writes(); }
-  runtime::Task<Result<bool>> LockSpan(txn::Span span, bool ignores_writers);
-  bool AllStream() const;
-  bool FlushLosesSavepoint() const { return core_.writes().has_savepoint() && !AllNumberWrites(); }
 
   // bulk_writes.cc: as LargeTransaction has them.
   bool CanDeleteSpans(const std::vector<txn::Span>& spans) const;
@@ -155,10 +147,6 @@ class Session final : public RangeTransaction {
  private:
   /// Whether anything more may be asked of it.
   Status Usable() const;
-  /// Whether all shards keep the numbers of flushed writes.
-  bool AllNumberWrites() const;
-  /// Whether all shards know conditional writes and unconfirmed locks.
-  bool AllKnowConditions() const;
   /// Whether the request is cleanup after a commit, which may share a log entry with others.
   bool GoesInBatch(const txn::Request& request) const;
   /// Gives the core a reply, unless there is no memory for it. Then the transaction fails.

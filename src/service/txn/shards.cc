@@ -6,7 +6,6 @@
 #include <utility>
 #include <vector>
 
-#include "base/feature.h"
 #include "clock/wall_interval.h"
 #include "coterie/control.pb.h"
 #include "placement/range_steps.h"
@@ -131,9 +130,6 @@ runtime::Task<Status> Transactions::Scatter(std::string name, Instant deadline) 
 
 runtime::Task<Result<std::uint64_t>> Transactions::SizeOf(std::string keyspace, std::string begin,
                                                           std::string end, Instant deadline) {
-  if (!HasFeature(host_.control.map()->active_version, Feature::kSqlActivity)) {
-    co_return Fail(ErrorCode::kUnimplemented, "sizes of spans, before all nodes are upgraded");
-  }
   for (resilience::Backoff backoff(resilience::kRoutingRetry); host_.world.Now() < deadline;) {
     COT_CO_ASSIGN(const RoutesPtr routes, RoutesOf(keyspace));
     std::vector<txn::Request> requests;

@@ -5,7 +5,6 @@
 #include <string_view>
 #include <utility>
 
-#include "base/feature.h"
 #include "node/host/node_clock.h"
 #include "placement/data_centers.h"
 #include "resilience/backoff.h"
@@ -50,8 +49,7 @@ SnapshotClock::SnapshotClock(Transactions& owner, std::string keyspace)
 
 Result<std::shared_ptr<const ClockQuorums>> SnapshotClock::Quorums() {
   placement::ClusterMapPtr map = host_.control.map();
-  const bool nodes_respond = HasFeature(map->active_version, Feature::kFixedSnapshots);
-  const bool asks_nodes = nodes_respond && host_.world.Now() >= asks_leaders_until_;
+  const bool asks_nodes = host_.world.Now() >= asks_leaders_until_;
   if (map == map_ && asks_nodes == asks_nodes_) return quorums_;
   COT_ASSIGN(auto routes, owner_.RoutesOf(keyspace_));
   map_ = std::move(map);
@@ -66,7 +64,7 @@ Result<std::shared_ptr<const ClockQuorums>> SnapshotClock::Quorums() {
     }
   }
   coordinators_.clear();
-  if (nodes_respond && map_->nodes.size() <= kToldCoordinatorsMax) {
+  if (map_->nodes.size() <= kToldCoordinatorsMax) {
     for (const auto& [id, node] : map_->nodes) {
       coordinators_.push_back({.node = id});
       Source& source = sources_[coordinators_.back()];

@@ -4,7 +4,6 @@
 #include <algorithm>
 #include <utility>
 
-#include "base/feature.h"
 #include "node/host/node_clock.h"
 #include "runtime/span.h"
 #include "service/txn/session.h"
@@ -65,10 +64,7 @@ Task<Status> Session::FixSnapshotBefore(const std::string& key) {
 // -- exported snapshots ------------------------------------------------------------------
 
 Task<Result<ExportedSnapshot>> Session::ExportSnapshot() {
-  if (reads_the_past_ ||
-      !HasFeature(owner_.host_.control.map()->active_version, Feature::kFixedSnapshots)) {
-    co_return Fail(ErrorCode::kUnimplemented, "exporting a historical read, or before version 12");
-  }
+  if (reads_the_past_) co_return Fail(ErrorCode::kUnimplemented, "exporting a historical read");
   if (exported_.size() == kExportedSnapshotsMax) {
     co_return Fail(ErrorCode::kTooManyOperations, "A transaction may export at most " +
                                                       std::to_string(kExportedSnapshotsMax) +
@@ -96,9 +92,7 @@ txn::Reply Session::ConfirmExport(const txn::Waits& ask) const {
 Task<Status> Session::ImportSnapshot(ExportedSnapshot snapshot) {
   runtime::World& world = owner_.host_.world;
   const placement::ClusterMapPtr map = owner_.host_.control.map();
-  if (reads_the_past_ || !HasFeature(map->active_version, Feature::kFixedSnapshots))
-    co_return Fail(ErrorCode::kUnimplemented,
-                   "importing in a historical read, or before version 12");
+  if (reads_the_past_) co_return Fail(ErrorCode::kUnimplemented, "importing in a historical read");
   if (snapshot.at == clock::HybridTime() || !map->nodes.contains(snapshot.node))
     co_return Fail(ErrorCode::kInvalidArgument, "no such snapshot");
   txn::Request request;
@@ -151,10 +145,7 @@ void Session::AnnounceCommitTime(const txn::Request& request) {
   const std::shared_ptr<SnapshotClock> clock = owner_.SnapshotClockOf(keyspace_);
   const auto quorums = clock->Quorums();
   if (!quorums) return;
-  // Before version 12, snapshots ask the leaders, whose clocks a streamed commit advances anyway.
-  const bool may_be_missed =
-      core_.streams() && (*quorums)->all().size() > 1 &&
-      HasFeature(owner_.host_.control.map()->active_version, Feature::kFixedSnapshots);
+  const bool may_be_missed = core_.streams() && (*quorums)->all().size() > 1;
   if (!may_be_missed && !(*quorums)->has_placements()) return;
   const std::size_t of_record = (*quorums)->PlacementOf(owner.anchor());
   for (auto write = writes().begin(); write != writes().end();) {

@@ -170,10 +170,9 @@ INSTANTIATE_TEST_SUITE_P(Seeds, SnapshotFaultsSim, ::testing::Range<std::uint64_
 /// of "solo", so no Raft message spreads the times of its commits.
 class SkewedSnapshots {
  public:
-  explicit SkewedSnapshots(std::uint32_t version = kNewestVersion)
-      : nodes_(1, 3, [version](NodeConfig& config) { config.version = version; }) {
+  SkewedSnapshots() : nodes_(1, 3) {
     nodes_.StartAll();
-    AwaitMaps([version](const auto& map) { return map.active_version == version; });
+    AwaitMaps([](const auto& map) { return map.active_version == kNewestVersion; });
     EXPECT_TRUE(nodes_.Run<bool>(NodeId(1), [](Node& node) { return CreateSolo(&node); }));
     AwaitMaps([](const auto& map) { return map.Find("solo") != nullptr; });
     ahead = nodes_.node(NodeId(1))->control().map()->Find("solo")->shards[0].replicas[0].node;
@@ -279,16 +278,14 @@ TEST(SkewedSnapshotsSim, SeparateEarlierFromLaterCommitsAndKillTheirMutants) {
   EXPECT_EQ(ReadBetweenTwoCommits(txn::Mutant::kCommitsIntoSnapshot), "later");
 }
 
-TEST(SkewedSnapshotsSim, AreNotMovedByALockInEitherVersion) {
-  for (const std::uint32_t version : {11U, kNewestVersion}) {
-    SkewedSnapshots story(version);
-    EXPECT_EQ(story.Steps(story.ahead, {"begin", "put earlier", "commit"}), "");
-    EXPECT_EQ(story.Steps(story.reader, {"begin", "fix"}), "");
-    EXPECT_EQ(story.Steps(story.writer, {"begin", "fix"}), "");
-    EXPECT_EQ(story.Steps(story.ahead, {"begin", "put later", "commit"}), "");
-    EXPECT_EQ(story.Step(story.reader, "get"), "earlier") << version;
-    EXPECT_EQ(story.Step(story.writer, "lock"), "conflict") << version;
-  }
+TEST(SkewedSnapshotsSim, AreNotMovedByALock) {
+  SkewedSnapshots story;
+  EXPECT_EQ(story.Steps(story.ahead, {"begin", "put earlier", "commit"}), "");
+  EXPECT_EQ(story.Steps(story.reader, {"begin", "fix"}), "");
+  EXPECT_EQ(story.Steps(story.writer, {"begin", "fix"}), "");
+  EXPECT_EQ(story.Steps(story.ahead, {"begin", "put later", "commit"}), "");
+  EXPECT_EQ(story.Step(story.reader, "get"), "earlier");
+  EXPECT_EQ(story.Step(story.writer, "lock"), "conflict");
 }
 
 TEST(SkewedSnapshotsSim, KeepASerializableWriterOutOnlyWhileTheyAreOpen) {

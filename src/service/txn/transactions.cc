@@ -4,7 +4,6 @@
 #include <utility>
 
 #include "base/assert.h"
-#include "base/feature.h"
 #include "base/knob.h"
 #include "keyspace/traits.h"
 #include "node/host/node_clock.h"
@@ -43,14 +42,8 @@ std::shared_ptr<Session> Transactions::NewSession(std::string keyspace, std::uin
   txn::Id id;
   id.set_began(began);
   id.set_number(NewNumber());
-  if (AllKnowLocks()) options.coordinator = host_.self.value;
-  const std::uint32_t version = host_.control.map()->active_version;
-  options.key_lists = HasFeature(version, Feature::kKeyLists);
+  options.coordinator = host_.self.value;
   options.sizes.list_entries = 3;  // two are usually a row and the catalog's version
-  options.sql_locks = HasFeature(version, Feature::kSqlLocks);
-  options.announces_commit = HasFeature(version, Feature::kBatchedResolution);
-  options.span_commits = HasFeature(version, Feature::kSpanCommits);
-  options.flushes_blocks = HasFeature(version, Feature::kIngestedRuns);
   static constexpr Knob kBlockKeys("txn.block_keys", txn::Options::Sizes().block_keys, 2);
   options.sizes.block_keys = kBlockKeys.value();
   return std::make_shared<Session>(*this, std::move(keyspace), id, std::move(routes), options,
@@ -60,9 +53,6 @@ std::shared_ptr<Session> Transactions::NewSession(std::string keyspace, std::uin
 Result<std::unique_ptr<OpenTransaction>> Transactions::Begin(const std::string& keyspace,
                                                              TransactionOptions options,
                                                              Instant deadline) {
-  if (options.isolation != txn::Isolation::kSerializable && !AllKnowLocks()) {
-    return Fail(ErrorCode::kUnimplemented, "weaker isolation, before all nodes are upgraded");
-  }
   COT_ASSIGN(RoutesPtr routes, RoutesOf(keyspace));
   const clock::HybridTime now = Tick();
   if (options.as_of > now) return Fail(ErrorCode::kInvalidArgument, "that time is yet to come");
@@ -94,8 +84,7 @@ runtime::Task<Result<clock::HybridTime>> Transactions::Run(std::string keyspace,
     COT_CO_ASSIGN(RoutesPtr routes, RoutesOf(keyspace));
     if (first) identity = routes->first_shard();
     const bool replaced = routes->first_shard() != identity;
-    txn::Options how;
-    if (AllKnowLocks()) how.isolation = isolation;
+    txn::Options how{.isolation = isolation};
     COT_CO_ASSIGN(how.not_before, NotBefore(keyspace));
     const auto session = NewSession(keyspace, began, std::move(routes), how, deadline);
     Status done = co_await session->LockAhead(contended);

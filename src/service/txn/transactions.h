@@ -60,7 +60,7 @@ class Transactions final : public Ranges, public TwoSteps {
                                                  TransactionOptions options,
                                                  Instant deadline) override;
   // ingesting.cc
-  bool CanIngest() const override;
+  bool CanIngest() const override { return true; }
   runtime::Task<Result<std::vector<std::string>>> Ingest(std::string keyspace,
                                                          std::vector<std::string> blocks,
                                                          Instant deadline) override;
@@ -128,7 +128,7 @@ class Transactions final : public Ranges, public TwoSteps {
     runtime::Slot<Result<txn::Reply>> reply;
   };
   /// As AskLeader, of a Commit, a Resolve or a Forget, in one log entry with those of other
-  /// transactions. Needs Feature::kBatchedResolution.
+  /// transactions.
   runtime::Task<Result<txn::Reply>> AskInBatch(ShardId shard, txn::Request request);
   std::vector<std::shared_ptr<CleanupCall>> TakeBatch(ShardId shard);
   runtime::Task<void> SendBatches(ShardId shard);
@@ -144,9 +144,6 @@ class Transactions final : public Ranges, public TwoSteps {
   txn::Reply OnWaits(const txn::Waits& ask);
   /// A random number for a transaction, which names this reactor.
   std::uint64_t NewNumber();
-  /// No node is there of a version that knows no locks, nor isolation that is less than
-  /// serializable.
-  bool AllKnowLocks() const;
 
   /// As the newest map has them.
   Result<RoutesPtr> RoutesOf(const std::string& keyspace);

@@ -105,7 +105,7 @@ runtime::Task<Status> Transactions::Prepare(OpenTransaction* transaction, std::s
   COT_CO_TRY(co_await session.ConfirmLocks());
   COT_CO_TRY(co_await session.KeepLocked());
   const txn::Writes::Map& writes = session.writes();
-  // Version 11 commits nothing before that key. The relay's rows there are from version 12.
+  // Only the relay's rows, which begin with a zero byte, may lie before that key.
   const auto first = writes.lower_bound(std::string("\1"));
   if (first != writes.end() && first->first <= name) {
     co_return Fail(ErrorCode::kInvalidArgument, "it writes before the key that names it");
@@ -162,10 +162,8 @@ Result<std::shared_ptr<Session>> Transactions::SessionOf(const std::string& keys
                                                          std::string_view key, Instant deadline) {
   const std::optional<txn::Id> id = Prepared::IdIn(key);
   if (!id) return Fail(ErrorCode::kNotFound, "nothing is prepared there");
-  if (!AllKnowLocks()) return Fail(ErrorCode::kUnimplemented, "before all nodes are upgraded");
   COT_ASSIGN(RoutesPtr routes, RoutesOf(keyspace));
-  txn::Options how;
-  how.coordinator = host_.self.value;
+  txn::Options how{.coordinator = host_.self.value, .is_second_step = true};
   COT_ASSIGN(how.not_before, NotBefore(keyspace));
   return std::make_shared<Session>(*this, keyspace, *id, std::move(routes), how, deadline);
 }

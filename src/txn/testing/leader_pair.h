@@ -38,11 +38,7 @@ class LeaderPair {
     id.set_began(Tick().value);
     id.set_number(transactions_.size() + 1);
     return transactions_.emplace_back(id, Routes{{{"", ShardId(0)}, {"m", ShardId(1)}}},
-                                      Options{.isolation = isolation,
-                                              .coordinator = 1,
-                                              .announces_commit = true,
-                                              .sql_locks = sql_locks,
-                                              .span_commits = span_commits});
+                                      Options{.isolation = isolation, .coordinator = 1});
   }
   std::string Lock(Transaction& transaction, const std::string& key) {
     EXPECT_TRUE(transaction.Lock({key}, LockMode::kExclusive, IfLocked::kWait).has_value());
@@ -122,8 +118,6 @@ class LeaderPair {
 
   int entries = 0;
   int waits = 0;
-  bool span_commits = false;
-  bool sql_locks = false;
   Request last_write;
 
  private:

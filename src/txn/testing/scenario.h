@@ -73,7 +73,7 @@ inline std::string TextOf(const Request& request) {
 /// by what they say; times are small numbers.
 class Scenario : public ::testing::Test {
  protected:
-  explicit Scenario(Options options = {})
+  explicit Scenario(Options options = {.coordinator = 1})
       : transaction_(NewId(10, 7),
                      Routes(std::vector<Routes::Part>{{"", ShardId(1)}, {"m", ShardId(2)}}),
                      options) {}
@@ -132,7 +132,7 @@ class Scenario : public ::testing::Test {
   std::map<std::string, std::uint64_t> calls_;
 };
 
-/// One that may lock.
+/// With the replies to locks.
 struct Locking : Scenario {
   explicit Locking(Options options = {.coordinator = 1}) : Scenario(options) {}
   static Reply Took(const std::string& key, std::uint64_t since, std::uint64_t at) {

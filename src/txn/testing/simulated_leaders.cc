@@ -75,7 +75,7 @@ Reply SimulatedRanges::Apply(Shard& shard, const std::string& command) {
   shard.applied.push_back(command);
   ConvertAtRandom(shard.store, shard.engine);
   Reply reply = ApplyTo(shard.store, command);
-  if (options_.span_commits) shard.replies.push_back(reply.SerializeAsString());
+  if (streams_ || deletes_) shard.replies.push_back(reply.SerializeAsString());
   return reply;
 }
 

@@ -36,12 +36,9 @@ SimulatedRanges::SimulatedRanges(std::uint64_t seed, Workload workload)
       hands_over_locks_(seed % 2 == 0),
       all_lock_(workload == Workload::kLocking),
       streams_(workload == Workload::kStreaming),
-      numbers_writes_(streams_ && seed % 4 != 0),
+      cancels_(workload == Workload::kCancelling),
       guards_reads_(workload == Workload::kGuarded),
       deletes_(workload == Workload::kDeleting) {
-  options_.span_commits = deletes_ || (streams_ && seed % 4 >= 2);
-  options_.sql_locks = workload == Workload::kCancelling;
-  options_.announces_commit = seed % 5 != 0;
   calm_ = (random_.Chance(0.2) && !deletes_) || all_lock_;
   const std::array levels = {Isolation::kSerializable, Isolation::kSerializable,
                              Isolation::kSnapshot, Isolation::kReadCommitted};
@@ -72,7 +69,7 @@ SimulatedRanges::SimulatedRanges(std::uint64_t seed, Workload workload)
 }
 
 SimulatedRanges& SimulatedRanges::UseKeyLists() {
-  options_.key_lists = true;
+  uses_lists_ = true;
   options_.sizes.list_entries = 1;
   options_.sizes.exact_locks = 0;
   return *this;
@@ -130,7 +127,7 @@ void SimulatedRanges::Begin(std::size_t client) {
     record.steps.clear();
     for (std::uint64_t n = 0; n < kKeys; ++n) record.steps.push_back({.key = KeyAt(n), .seen = {}});
     scan = {.limit = static_cast<std::uint32_t>(random_.Below(4)), .reverse = random_.Chance(0.5)};
-    if (options_.key_lists) scan->end = KeyAt(kKeys);  // a list has no open spans
+    if (uses_lists_) scan->end = KeyAt(kKeys);  // a list has no open spans
     if (options_.isolation != Isolation::kReadCommitted && random_.Chance(0.5)) {
       record.steps.insert(record.steps.begin(), {.key = KeyAt(random_.Below(kKeys)),
                                                  .append = true,
@@ -242,11 +239,11 @@ void SimulatedRanges::DoNext(Running& running) {
   const LockMode mode =
       step.append || (all_lock_ && random_.Chance(0.5)) ? writes : LockMode::kShared;
   running.asked_mode = mode;
-  if (options_.key_lists && all_lock_ && mode == LockMode::kShared) {
+  if (uses_lists_ && all_lock_ && mode == LockMode::kShared) {
     transaction.SetLockPolicy({.may_escalate = true});
     running.asked_mode = LockMode::kKeyShare;  // which is all that a range lock amounts to
   }
-  if (options_.sql_locks && random_.Chance(0.5)) {
+  if (cancels_ && random_.Chance(0.5)) {
     transaction.SetLockPolicy({.only_absent = !step.append, .queue = Lock::BEHIND_READY});
   }
   const std::array all = {IfLocked::kWait, IfLocked::kWait, IfLocked::kFail, IfLocked::kSkip};
@@ -262,16 +259,10 @@ bool SimulatedRanges::DoLarge(Running& running) {
   }
   if (BeginDetour(running)) return true;
   Transaction& transaction = running.transaction;
-  Span span;
-  if (!calm_ && random_.Chance(0.02)) {
-    span.set_begin(KeyAt(random_.Below(kKeys)));
-    span.set_end(KeyAt(kKeys));
-    transaction.LockSpan(span, random_.Chance(0.5) ? IfLocked::kFail : IfLocked::kSkip);
-    return true;
-  }
   if (transaction.writes().empty() || random_.Chance(0.5)) return false;
+  Span span;
   if (random_.Chance(0.3)) span.set_begin(KeyAt(random_.Below(kKeys)));
-  transaction.Flush(span, Tick(running.node), numbers_writes_);
+  transaction.Flush(span, Tick(running.node));
   return true;
 }
 
@@ -291,7 +282,7 @@ void SimulatedRanges::ReadNext(Running& running) {
     if (stops || !keys.insert(steps[n].key).second) break;
     parts.push_back({.begin = steps[n].key, .end = steps[n].key + '\0', .limit = 1});
   }
-  running.reads_keys = options_.key_lists && random_.Chance(0.5);
+  running.reads_keys = uses_lists_ && random_.Chance(0.5);
   if (!running.reads_keys) return running.transaction.Read(std::move(parts), Tick(running.node));
   std::vector<std::string> listed(parts.size());
   std::ranges::transform(parts, listed.begin(), &ScanPart::begin);
@@ -387,7 +378,7 @@ void SimulatedRanges::Go(const RunningPtr& running) {
       GoesInSteps(*running) ? PrepareFirst(running) : transaction.Commit(Tick(running->node));
     } else {
       DoNext(*running);
-      if (options_.sql_locks && random_.Chance(0.3)) CancelSoon(running);
+      if (cancels_ && random_.Chance(0.3)) CancelSoon(running);
     }
   }
   while (running->next && !running->dead &&

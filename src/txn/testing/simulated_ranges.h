@@ -264,12 +264,14 @@ class SimulatedRanges {
   std::vector<HeldLock> committed_locks_;
   std::size_t cancelled_ = 0;
   std::size_t lists_ = 0;
-  const bool hands_over_locks_;  // at splits; a cluster before version 10 does not
+  const bool hands_over_locks_;  // at splits; a leader with too many does not
   const bool all_lock_;
   const bool streams_;
-  const bool numbers_writes_;  // a cluster before version 11 does not
+  const bool cancels_;
   const bool guards_reads_;
   const bool deletes_;
+  bool uses_lists_ = false;
+  bool uses_blocks_ = false;
   std::size_t deleted_spans_ = 0;
   std::size_t rolled_back_ = 0;
   std::size_t outcomes_carried_ = 0;

@@ -7,16 +7,16 @@
 namespace coterie::txn::testing {
 
 SimulatedRanges& SimulatedRanges::WithBlocks() {
-  options_.span_commits = options_.flushes_blocks = true;
+  uses_blocks_ = true;
   options_.sizes.block_keys = 1;
   options_.sizes.block_prefix_bytes = 0;
   return *this;
 }
 
 void SimulatedRanges::ConvertAtRandom(ranges::Store& store, storage::Engine& engine) {
-  if (!options_.span_commits) return;
+  if (!streams_ && !deletes_) return;
   if (random_.Chance(0.05)) COT_ASSERT(store.ConvertSome(1 + random_.Below(2)).has_value());
-  if (options_.flushes_blocks && random_.Chance(0.2))
+  if (uses_blocks_ && random_.Chance(0.2))
     COT_ASSERT(store.ConvertByFile(1, random_.Below(100)).has_value());
   // A restart also forgets the locks that were handed over, which a calm run relies on.
   if (!calm_ && random_.Chance(0.01)) COT_ASSERT(store.Load(engine).has_value());

@@ -13,7 +13,7 @@ constexpr std::string_view kRolledBack = "-3";
 }  // namespace
 
 bool SimulatedRanges::BeginDetour(Running& running) {
-  if (!numbers_writes_ || running.own.empty() || random_.Chance(0.8)) return false;
+  if (!streams_ || running.own.empty() || random_.Chance(0.8)) return false;
   Transaction& transaction = running.transaction;
   Detour& detour = running.detour.emplace();
   // A calm run relies on all clients taking their keys in the same order.
@@ -22,7 +22,7 @@ bool SimulatedRanges::BeginDetour(Running& running) {
   detour.pin = transaction.Pin();
   detour.savepoint = transaction.Mark();
   COT_ASSERT(transaction.Put(detour.key, std::string(kRolledBack)).has_value());
-  transaction.Flush({}, Tick(running.node), /*numbered=*/true);
+  transaction.Flush({}, Tick(running.node));
   return true;
 }
 

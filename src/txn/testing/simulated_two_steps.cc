@@ -30,7 +30,7 @@ SimulatedRanges::RunningPtr SimulatedRanges::NewPart(std::size_t node, Id id) {
   Options options = options_;
   options.isolation = Isolation::kSerializable;
   options.coordinator = node + 1;
-  options.sql_locks = false;  // as in Transactions::SessionOf
+  options.is_second_step = true;
   const std::uint64_t number = id.number();
   auto part = std::make_shared<Running>(Running{
       .transaction = Transaction(std::move(id), routes_, options), .record = {.steps = {}}});

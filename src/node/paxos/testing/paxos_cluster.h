@@ -190,13 +190,6 @@ class PaxosCluster {
     map_ = std::make_shared<const placement::ClusterMap>(std::move(next));
   }
 
-  /// Before the nodes start.
-  void Activate(Feature feature) {
-    placement::ClusterMap next = *map_;
-    next.active_version = MinVersionOf(feature);
-    map_ = std::make_shared<const placement::ClusterMap>(std::move(next));
-  }
-
   /// The newest map, and another in its place. Nodes learn it when told.
   const placement::ClusterMap& map() const { return *map_; }
   void SetReplicas(std::vector<placement::ShardReplica> replicas) {

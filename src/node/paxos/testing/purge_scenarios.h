@@ -14,11 +14,10 @@ class PurgingCluster : public PaxosCluster {
  public:
   static constexpr NodeId kFirst{1}, kSecond{2}, kThird{3}, kOutsider{4};
 
-  explicit PurgingCluster(std::uint64_t seed, Feature version = Feature::kRegisterPurge)
+  explicit PurgingCluster(std::uint64_t seed)
       : PaxosCluster(
             seed, 4, 3,
             {.write_back_interval = 50ms, .reach_patience = 30s, .purge_interval = 300ms}) {
-    Activate(version);
     StartAll();
   }
 

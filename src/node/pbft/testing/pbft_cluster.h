@@ -14,7 +14,6 @@
 #include <utility>
 #include <vector>
 
-#include "base/feature.h"
 #include "keyspace/pbft.h"
 #include "model/proven/asker.h"
 #include "node/kind/proven.h"
@@ -46,14 +45,10 @@ class PbftCluster {
   static constexpr std::uint64_t kNodes = 7;
   static constexpr std::uint32_t kReplicas = 4;
 
-  /// `version`: what all nodes are known to run.
-  explicit PbftCluster(std::uint64_t seed,
-                       std::uint32_t version = MinVersionOf(Feature::kPbftGrowth))
-      : sim_(OptionsOf(seed)) {
+  explicit PbftCluster(std::uint64_t seed) : sim_(OptionsOf(seed)) {
     placement::ClusterMap& map = plan_;
     map.version = 1;
     map.next_shard = 17;
-    map.active_version = version;
     placement::Keyspace keyspace;
     keyspace.promise = {
         .name = "r", .replication = keyspace::Replication::kPbft, .replicas = kReplicas};
