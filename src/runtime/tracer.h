@@ -63,9 +63,6 @@ class Tracer {
   bool enabled() const { return enabled_.load(std::memory_order_relaxed); }
   /// `ratio`: of the requests without a parent. `rate_max`: sampled requests a second, in all.
   void SetSampling(double ratio, std::uint64_t rate_max);
-  /// Whether calls to other nodes may carry a trace context.
-  void set_propagates(bool propagates) { propagates_.store(propagates, std::memory_order_relaxed); }
-  bool propagates() const { return propagates_.load(std::memory_order_relaxed); }
 
   /// Decides about a client's request, and returns the parent of its span, which is span 0 of a new
   /// trace if the client sent none. A client's own decision is followed up to the rate limit.
@@ -87,7 +84,6 @@ class Tracer {
   void ResetLimitsEachSecond(Instant now);
 
   std::atomic<bool> enabled_ = false;
-  std::atomic<bool> propagates_ = false;
   std::atomic<double> ratio_ = 0;
   std::atomic<std::uint64_t> rate_max_ = 0;
 

@@ -76,7 +76,6 @@ class Store final : public leaderless::ShardStore {
     const VersionVector& stable;
     const placement::TableSchema& schema;
     std::uint64_t now_s = 0;
-    bool empties_expired = false;  ///< every node can read EncodeEmptied
     std::string end{};  ///< the token bound at which a shard that was split ends; "": none
   };
   /// Does one step of removing deleted and expired data, and returns whether there was work. A

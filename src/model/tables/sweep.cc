@@ -161,8 +161,7 @@ class SweepStep {
 
   /// An expired cell stays for the grace period as a tombstone, which needs no value.
   bool MayEmpty(const CellView& cell) {
-    if (!options_.empties_expired || cell.state != CellView::State::kExpiring ||
-        cell.value.size() <= kKeptExpiredBytesMax) {
+    if (cell.state != CellView::State::kExpiring || cell.value.size() <= kKeptExpiredBytesMax) {
       return false;
     }
     const std::uint64_t due_s = cell.ends_s + Store::kGraceMinSeconds;

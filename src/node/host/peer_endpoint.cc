@@ -146,9 +146,8 @@ runtime::Task<Result<Body>> PeerEndpoint::CallFor(NodeId to, Method method, Buff
   runtime::Waits* const waits = co_await runtime::CurrentWaits();
   runtime::Span span(world_.executor(), waits, "call", runtime::SpanKind::kClient);
   DescribeCall(span, method, to, shard);
-  const bool propagates = span && world_.tracer().propagates();
   const std::string traceparent =
-      propagates && waits->trace() ? runtime::FormatTraceParent(waits->trace()) : std::string();
+      span && waits->trace() ? runtime::FormatTraceParent(waits->trace()) : std::string();
   BufferChain call = EncodePeerCall({id, method, shard, traceparent}, std::move(body));
   const auto left_ms = static_cast<std::uint32_t>(std::min(left, kCallTimeoutMax).count());
   const bool bulk = IsBulkMethod(method) && to != self_;

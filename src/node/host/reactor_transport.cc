@@ -40,11 +40,9 @@ struct ReactorTransport::Link {
   runtime::Scope scope;  // empty: no connection, and none is being made
 };
 
-ReactorTransport::ReactorTransport(runtime::World& world, NodeId self, Transport& first,
-                                   std::function<bool()> may_connect)
+ReactorTransport::ReactorTransport(runtime::World& world, NodeId self, Transport& first)
     : PeerEndpoint(world, self, Transport::Limits{}.calls_max),
       first_(first),
-      may_connect_(std::move(may_connect)),
       metrics_(world.metrics().AddSource([this](MetricSamples& out) { Tell(out); })) {}
 
 ReactorTransport::~ReactorTransport() { Stop(); }
@@ -127,9 +125,7 @@ bool ReactorTransport::Enqueue(NodeId to, FrameType type, const net::FrameBody& 
   }
   // The first reactor keeps a reply for a peer that has restarted until it is connected.
   if (!link.state.connected && type != FrameType::kReply) return false;
-  if (link.state.connected && link.scope.empty() && may_connect_()) {
-    link.scope.Spawn(Connect(to, &link));
-  }
+  if (link.state.connected && link.scope.empty()) link.scope.Spawn(Connect(to, &link));
   runtime::Lane& first_lane = *locator()->reactor(0).lane;
   if (first_lane.full()) return false;
   first_lane.Post([&first = first_, to, type, deadline_ms, whole = body.ToChain()] {

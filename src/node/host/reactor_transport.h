@@ -17,9 +17,8 @@ class Transport;
 /// through the first reactor's Transport, which alone decides whether a peer is reachable.
 class ReactorTransport final : public PeerEndpoint {
  public:
-  /// `first` is used only on the first reactor. `may_connect`: all nodes accept such connections.
-  ReactorTransport(runtime::World& world, NodeId self, Transport& first,
-                   std::function<bool()> may_connect);
+  /// `first` is used only on the first reactor.
+  ReactorTransport(runtime::World& world, NodeId self, Transport& first);
   ~ReactorTransport() override;
 
   /// A peer as the first reactor sees it.
@@ -61,7 +60,6 @@ class ReactorTransport final : public PeerEndpoint {
   void Tell(MetricSamples& out) const;
 
   Transport& first_;
-  const std::function<bool()> may_connect_;
   std::map<NodeId, std::unique_ptr<Link>> links_;
   bool sparse_ = false;
   Traffic total_;  // of all peers, once the cluster is large
