@@ -21,9 +21,8 @@ class InPlaceReplicas {
   using Contents = kv::testing::Contents;
   using KvTransaction = ordered::KvTransaction;
 
-  InPlaceReplicas(std::uint64_t seed, bool resident_format) : random_(seed) {
+  explicit InPlaceReplicas(std::uint64_t seed) : random_(seed) {
     for (FakeNode* const each : {&leader, &follower}) {
-      if (resident_format) kv::UseResidentFormat(each->store());
       each->Apply(kv::EncodeSwitchToRedisModel());
     }
     committed_ = kv::testing::StoredContents(leader.store());
@@ -186,7 +185,7 @@ class InPlaceReplicas {
 
 TEST(InPlace, BatchesSeeEachOtherAndTheStoreShowsOnlyCommits) {
   for (std::uint64_t seed = 1; seed <= 40; ++seed) {
-    InPlaceReplicas replicas(seed, /*resident_format=*/seed % 2 == 0);
+    InPlaceReplicas replicas(seed);
     if (seed % 5 == 0) replicas.Apply(kv::EncodeKeepHistory());
     ASSERT_EQ(replicas.RunDrawn(200), "") << "seed " << seed;
   }
@@ -195,13 +194,13 @@ TEST(InPlace, BatchesSeeEachOtherAndTheStoreShowsOnlyCommits) {
 TEST(InPlace, MutantsOfTheUndoDie) {
   for (const auto mutant : {kv::Mutant::kKeepLostWrites, kv::Mutant::kKeepAbandonedWrites}) {
     kv::active_mutant = mutant;
-    EXPECT_NE(InPlaceReplicas(1, /*resident_format=*/true).RunDrawn(1000), "");
+    EXPECT_NE(InPlaceReplicas(1).RunDrawn(1000), "");
   }
   kv::active_mutant = kv::Mutant::kNone;
 }
 
 TEST(InPlace, TheLeaderDoesNotReadItsOwnItems) {
-  InPlaceReplicas replicas(1, /*resident_format=*/true);
+  InPlaceReplicas replicas(1);
   replicas.Open()->Put("r", "v");
   const std::string command = replicas.undo.Close("");
   kv::Effects emptied = *kv::DecodeEffects(command);
@@ -210,16 +209,14 @@ TEST(InPlace, TheLeaderDoesNotReadItsOwnItems) {
   EXPECT_EQ(kv::testing::StoredContents(replicas.leader.store())["r"], "v");
 }
 
-TEST(InPlace, SmallChangesOfALongValueAreLoggedAsSplicesFromVersion12) {
-  for (const bool resident_format : {false, true}) {
-    InPlaceReplicas replicas(1, resident_format);
-    replicas.Open()->Put("r", std::string(4000, 'v'));
-    EXPECT_GT(replicas.undo.Close("").size(), 4000U);
-    replicas.Open()->Put("r", std::string(4000, 'v') + "appended");
-    EXPECT_EQ(replicas.undo.Close("").size() < 100, resident_format);
-    replicas.Open()->Splice("r", 7, 1, "inserted");
-    EXPECT_EQ(replicas.undo.Close("").size() < 100, resident_format);
-  }
+TEST(InPlace, SmallChangesOfALongValueAreLoggedAsSplices) {
+  InPlaceReplicas replicas(1);
+  replicas.Open()->Put("r", std::string(4000, 'v'));
+  EXPECT_GT(replicas.undo.Close("").size(), 4000U);
+  replicas.Open()->Put("r", std::string(4000, 'v') + "appended");
+  EXPECT_LT(replicas.undo.Close("").size(), 100U);
+  replicas.Open()->Splice("r", 7, 1, "inserted");
+  EXPECT_LT(replicas.undo.Close("").size(), 100U);
 }
 
 // A replica that moves to another node or reactor closes its store.

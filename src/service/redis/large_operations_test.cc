@@ -18,10 +18,7 @@ namespace {
 
 class LargeOperations : public OrderedTest {
  protected:
-  void SetUp() override {
-    UseModel(KeyModel::kPacked);
-    kv::UseResidentFormat(node.store());
-  }
+  void SetUp() override { UseModel(KeyModel::kPacked); }
   void TearDown() override { knob_seed = 0; }
 
   /// Sends `command` with `each` for all numbers from `first` up to before `end`.
