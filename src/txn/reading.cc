@@ -234,8 +234,6 @@ void Transaction::OnRead(const Job& job, const Reply& reply) {
     // The snapshot may lack an earlier commit, since it does not cover this shard or the record's.
     const bool stays = fixed_ && fixed_->covers && options_.isolation != Isolation::kSerializable;
     if (stays && reply.result() == Reply::LATER) return End(Fate::kRestart);
-  } else if (reply.result() == Reply::LATER) {
-    return AskFor(job.part);  // a leader of version 11 forgets `seen` when it waits for an intent
   }
   // The first ones were not told what time to read: all are to have the same.
   const bool elsewhen = at_ != 0 && reply.at() != at_;
