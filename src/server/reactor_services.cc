@@ -27,7 +27,6 @@ void StartSagasOn(const node::Reactor& at, const node::LaneBase& base,
                         .peers = *at.peers,
                         .outgoing = *first.outgoing,
                         .streams = at.streams,
-                        .speaks_tls = first.speaks_tls,
                         .reactors = first.sagas.SeenFrom(at.locator->index())});
   at.lane->Keep(sagas);
   sagas->Start();

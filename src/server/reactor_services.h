@@ -20,7 +20,6 @@ struct FirstReactorServices {
   node::ViewControl views;
   node::Relays* relays = nullptr;
   net::Outgoing* outgoing = nullptr;
-  bool speaks_tls = false;
   node::PerReactor<node::Sagas> sagas;
 };
 

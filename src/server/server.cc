@@ -283,7 +283,6 @@ void Server::Parts::MakeSagasAndViews() {
                             streams.get(),  streams.get(), outbox_relay.get()};
   first.views = {host, &node->control(), &node->operators()};
   first.outgoing = outgoing.get();
-  first.speaks_tls = credentials != nullptr;
   if (lanes) first.sagas = node::PerReactor<node::Sagas>(lanes->reactors());
   sagas = std::make_unique<node::Sagas>(node::Sagas::Host{.world = node->world(),
                                                           .directory = directory,
@@ -292,7 +291,6 @@ void Server::Parts::MakeSagasAndViews() {
                                                           .peers = node->transport(),
                                                           .outgoing = *outgoing,
                                                           .streams = streams.get(),
-                                                          .speaks_tls = first.speaks_tls,
                                                           .reactors = first.sagas});
   views = std::make_unique<sql::ViewWorkers>(
       sql::ViewWorkers::Host{.control = first.views,
