@@ -16,7 +16,6 @@
 #include "node/settings/range_settings.h"
 #include "node/settings/read_default.h"
 #include "node/settings/redis_cluster.h"
-#include "node/settings/redis_flushall.h"
 #include "node/settings/split_bytes.h"
 #include "node/settings/tunables.h"
 
@@ -139,7 +138,6 @@ Json AvailableSettings() {
   add(node::kRedisClusterSetting, "key-value keyspace", "yes, no, auto",
       "auto for the Redis model, but yes for database 0 with several shards; else no",
       node::kRedisClusterHelp);
-  add(node::kRedisFlushallSetting, "Redis keyspace", "yes, no", "no", node::kRedisFlushallHelp);
   add(node::kSplitBytesSetting, "CQL, crdt or siblings keyspace", "0, or at least 16KiB",
       "4GiB, but 0 for a keyspace of one shard", node::kSplitBytesHelp);
   add(node::kHistorySetting, "range keyspace", "1m to 365d", "10m",

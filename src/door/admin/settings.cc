@@ -16,7 +16,6 @@
 #include "node/settings/range_settings.h"
 #include "node/settings/read_default.h"
 #include "node/settings/redis_cluster.h"
-#include "node/settings/redis_flushall.h"
 #include "node/settings/setting_text.h"
 #include "node/settings/split_bytes.h"
 
@@ -70,7 +69,6 @@ json::Array OtherSettingsJson(const node::Policy& policy, const std::string& key
       {node::kStrictSetting, node::HelpOfRangeSetting(node::kStrictSetting)},
       {node::kReadLevelSetting, kHelpOfReadLevel},
       {node::kRedisClusterSetting, node::kRedisClusterHelp},
-      {node::kRedisFlushallSetting, node::kRedisFlushallHelp},
       {node::kSplitBytesSetting, node::kSplitBytesHelp},
       {node::kLeaderLeasesSetting, node::kLeaderLeasesHelp}};
   for (const auto& [name, help] : all) {
@@ -128,9 +126,6 @@ Result<std::string> Checked(const placement::ClusterMap& map, const node::Settin
   if (of.name == node::kSplitBytesSetting) return node::CheckedSplitBytes(keyspace->promise, value);
   if (of.name == node::kRedisClusterSetting) {
     return node::CheckedRedisCluster(keyspace->promise, value);
-  }
-  if (of.name == node::kRedisFlushallSetting) {
-    return node::CheckedRedisFlushall(map, keyspace->promise, value);
   }
   if (of.name == node::kLeaderLeasesSetting) {
     return node::CheckedLeaderLeases(keyspace->promise, value);
