@@ -31,5 +31,10 @@ COT_CONDITION(kArchiveStalled, "archive_stalled", kWarning, "The archive of a ba
 COT_CONDITION(kEncryptionKey, "encryption_key", kWarning, "The key file cannot be read or lacks the key in use, so this node could not restart.", "Restore the key file. To change the key, put the new one first, keep the old one on the next line, and run `coterie encryption rotate`.")
 COT_CONDITION(kOidcProvider, "oidc_provider", kWarning, "This node cannot fetch the keys of the OpenID Connect provider. It accepts tokens by the keys that it last fetched, for up to a day.", "Check the provider, and this node's route to it. `coterie auth oidc show` has its URL.")
 COT_CONDITION(kDeliveryBacklog, "delivery_backlog", kWarning, "Records or events of committed SQL transactions have waited for their destination for over a minute.", "`coterie jobs` shows the backlog and the last error. Make the destination available before the backlog reaches its limit.")
+COT_CONDITION(kSagaFixedAddress, "saga_fixed_address", kNotice,
+              "A saga definition from an earlier release calls an IP address, which may have "
+              "replaced a host name when it was applied.",
+              "Apply the definition again from its source with `coterie saga apply`. That also "
+              "confirms an address that is intended.")
 COT_CONDITION(kUndelivered, "undelivered", kWarning, "A destination has refused records or events of committed SQL transactions. They are kept in their database.", "List them with `SELECT * FROM coterie.undelivered()`, and then call coterie.redeliver() or coterie.discard_undelivered().")
 COT_CONDITION(kSlotAbandoned, "slot_abandoned", kWarning, "The consumer of a logical replication slot has stopped confirming changes, so its database keeps old row versions, or the slot is being lost.", "Start the consumer, or drop the slot with pg_drop_replication_slot(). `pg_replication_slots` in that database shows its state.")
