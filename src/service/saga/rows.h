@@ -25,7 +25,7 @@ struct DueParts {
 DueParts ParseDue(std::string_view key);
 std::string Ended(std::uint64_t ms, std::string_view id);
 std::string Stuck(std::string_view id);
-/// The newest version of a definition, as a number; and each version, as JSON.
+/// The newest version of a definition, as a number that a mark may follow; and each, as JSON.
 std::string Newest(std::string_view definition);
 std::string Definition(std::string_view definition, std::uint32_t version);
 /// What workers that poll `queue` get from `ms` on.

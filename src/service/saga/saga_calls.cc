@@ -216,9 +216,8 @@ Task<Answer> Append(SagaCallers callers, saga::Call call, saga::Part part, std::
   co_return answer;
 }
 
-Status CheckCall(const saga::Call& call, bool speaks_tls, std::uint32_t active_version) {
+Status CheckCall(const saga::Call& call) {
   COT_ASSIGN(const net::HttpUrl url, net::ParseHttpUrl(call.to));
-  COT_TRY(net::CheckCallable(url, speaks_tls, active_version));
   for (const auto& [name, value] : call.headers) {
     if (IsOneLine(value)) continue;
     return Fail(ErrorCode::kInvalidArgument,
@@ -276,12 +275,11 @@ Task<Answer> AskOutside(SagaCallers callers, std::string keyspace, const saga::I
                  std::move(answer));
 }
 
-Status CheckCalls(const saga::Definition& definition, bool speaks_tls,
-                  std::uint32_t active_version) {
+Status CheckCalls(const saga::Definition& definition) {
   for (const saga::StepDefinition& step : definition.steps) {
     for (const saga::Call* const call : {&step.act, &step.undo, &step.probe}) {
       if (call->kind != saga::Call::Kind::kHttp) continue;
-      const Status good = CheckCall(*call, speaks_tls, active_version);
+      const Status good = CheckCall(*call);
       if (good) continue;
       return Fail(ErrorCode::kInvalidArgument,
                   fmt::format("Step '{}': {}", step.id, good.error().message));

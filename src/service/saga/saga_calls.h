@@ -27,8 +27,7 @@ runtime::Task<saga::Answer> AskOutside(SagaCallers callers, std::string keyspace
                                        const saga::Instance& instance,
                                        const saga::Definition& definition, saga::Order order);
 
-/// Errors: kInvalidArgument: a URL that nodes cannot call, or with a secret in it.
-Status CheckCalls(const saga::Definition& definition, bool speaks_tls,
-                  std::uint32_t active_version);
+/// Errors: kInvalidArgument: a URL that is not valid, or with a secret in it.
+Status CheckCalls(const saga::Definition& definition);
 
 }  // namespace coterie::node

@@ -136,7 +136,11 @@ class SagaCoordinator {
   runtime::Task<Result<std::uint64_t>> Distribute(std::vector<saga_rows::DueParts> due);
   std::uint64_t TakeUpAll(const std::vector<saga_rows::DueParts>& due);
   runtime::Task<void> TakeUp(std::string id, std::uint64_t due_ms);
+  /// Whether this node has the first shard, and so looks after the keyspace as a whole.
+  bool MaintainsKeyspace() const;
   runtime::Task<Result<runtime::JobStep>> ForgetOld();
+  /// Keeps the condition kSagaFixedAddress up to date.
+  runtime::Task<void> ReportFixedAddresses();
 
   const Host host_;
   SagaStore store_;

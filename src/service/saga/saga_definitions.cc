@@ -5,6 +5,9 @@
 #include <set>
 #include <utility>
 
+#include "net/http_url.h"
+#include "net/resolver.h"
+#include "runtime/network.h"
 #include "service/saga/rows.h"
 #include "service/saga/saga_store.h"
 
@@ -16,6 +19,8 @@ namespace {
 constexpr std::size_t kCachedMax = 1000;
 constexpr std::size_t kCalledMax = 100;
 constexpr std::uint32_t kDefinitionsMax = 10'000;
+/// Follows the newest version's number, where format version 12 ignores it.
+constexpr std::string_view kAddressesConfirmed = " addresses";
 
 std::uint32_t VersionIn(std::string_view text) {
   std::uint32_t version = 0;
@@ -28,6 +33,18 @@ std::vector<std::string> CalledBy(const saga::Definition& definition) {
     if (step.act.kind == saga::Call::Kind::kSaga) names.push_back(step.act.to);
   }
   return names;
+}
+
+bool CallsRemoteAddress(const saga::Definition& definition) {
+  for (const saga::StepDefinition& step : definition.steps) {
+    for (const saga::Call* const call : {&step.act, &step.undo, &step.probe}) {
+      if (call->kind != saga::Call::Kind::kHttp) continue;
+      const Result<net::HttpUrl> url = net::ParseHttpUrl(call->to);
+      if (url && net::IsIpAddress(url->address.host) && !runtime::IsLoopback(url->address.host))
+        return true;
+    }
+  }
+  return false;
 }
 }  // namespace
 
@@ -82,14 +99,17 @@ Task<Status> SagaStore::DoDefine(RangeTransaction* transaction, const saga::Defi
     for (std::string& one : CalledBy(*other)) called.push_back(std::move(one));
   }
   COT_CO_ASSIGN(const std::uint32_t newest, co_await NewestVersion(transaction, name));
+  const std::string mark(CallsRemoteAddress(*definition) ? kAddressesConfirmed : "");
   if (newest != 0) {
     COT_CO_ASSIGN(const auto same, co_await transaction->Get(saga_rows::Definition(name, newest)));
     *out = {name, newest};
-    if (same == *json) co_return Ok();
+    if (same == *json && mark.empty()) co_return Ok();
+    if (same == *json)
+      co_return transaction->Put(saga_rows::Newest(name), std::to_string(newest) + mark);
   }
   *out = {name, newest + 1};
   COT_CO_TRY(transaction->Put(saga_rows::Definition(name, newest + 1), *json));
-  co_return transaction->Put(saga_rows::Newest(name), std::to_string(newest + 1));
+  co_return transaction->Put(saga_rows::Newest(name), std::to_string(newest + 1) + mark);
 }
 
 Task<Result<SagaStore::Defined>> SagaStore::Define(std::string json, Instant deadline) {
@@ -118,6 +138,30 @@ Task<Result<std::vector<SagaStore::Defined>>> SagaStore::Definitions(Instant dea
   const auto body = [&](RangeTransaction& t) { return ListNewest(&t, &all); };
   COT_CO_TRY(co_await Run(body, deadline));
   co_return std::move(all);
+}
+
+Task<Status> SagaStore::ListUnconfirmed(RangeTransaction* transaction,
+                                        std::vector<std::string>* names) {
+  const std::string from = saga_rows::Newest("");
+  COT_CO_TRY(co_await SettleMoment(transaction));
+  COT_CO_ASSIGN(const auto items,
+                co_await transaction->Scan(from, saga_rows::After(from), kDefinitionsMax));
+  names->clear();
+  for (const txn::Item& item : items) {
+    if (item.value().ends_with(kAddressesConfirmed)) continue;
+    std::string name = item.key().substr(from.size());
+    COT_CO_ASSIGN(const SagaDefinitionPtr definition,
+                  co_await DefinitionOf(transaction, name, VersionIn(item.value())));
+    if (CallsRemoteAddress(*definition)) names->push_back(std::move(name));
+  }
+  co_return Ok();
+}
+
+Task<Result<std::vector<std::string>>> SagaStore::UnconfirmedAddresses(Instant deadline) {
+  std::vector<std::string> names;
+  const auto body = [&](RangeTransaction& t) { return ListUnconfirmed(&t, &names); };
+  COT_CO_TRY(co_await Run(body, deadline));
+  co_return std::move(names);
 }
 
 Task<Result<SagaDefinitionPtr>> SagaStore::Newest(RangeTransaction* transaction, std::string name) {

@@ -95,6 +95,9 @@ class SagaStore {
   /// sagas would begin each other in a circle.
   runtime::Task<Result<Defined>> Define(std::string json, Instant deadline);
   runtime::Task<Result<std::vector<Defined>>> Definitions(Instant deadline);
+  /// The names of the definitions that call a remote IP address, unless Define has confirmed it.
+  /// `saga apply` of format version 9 replaced host names by their addresses, and left no trace.
+  runtime::Task<Result<std::vector<std::string>>> UnconfirmedAddresses(Instant deadline);
 
   /// Any reads and writes of rows, as Ranges::Run.
   runtime::Task<Status> Run(Ranges::Body body, Instant deadline);
@@ -131,6 +134,8 @@ class SagaStore {
                                                      std::string name);
   runtime::Task<Status> DoDefine(RangeTransaction* transaction, const saga::Definition* definition,
                                  const std::string* json, Defined* out);
+  runtime::Task<Status> ListUnconfirmed(RangeTransaction* transaction,
+                                        std::vector<std::string>* names);
   /// Error ErrorCode::kNoSaga.
   runtime::Task<Result<SagaDefinitionPtr>> Newest(RangeTransaction* transaction, std::string name);
   runtime::Task<Status> DoFind(RangeTransaction* transaction, const std::string* id,

@@ -3,21 +3,12 @@
 #include <algorithm>
 #include <utility>
 
-#include "base/feature.h"
 #include "keyspace/traits.h"
 #include "node/control/needed_keyspace.h"
 
 namespace coterie::node {
 
 using runtime::Task;
-
-namespace {
-
-bool IsGrpcOrHedged(const saga::StepDefinition& step) {
-  return step.hedge != Duration::zero() || !step.act.protoset.empty() ||
-         !step.undo.protoset.empty() || !step.probe.protoset.empty();
-}
-}  // namespace
 
 Result<std::shared_ptr<SagaCoordinator>> Sagas::In(const std::string& name,
                                                    SagaCoordinator::Load load) {
@@ -57,8 +48,9 @@ Task<void> Sagas::FollowMap() {
   });
   for (;;) {
     const placement::ClusterMapPtr map = host_.directory.map();
-    std::erase_if(coordinators_, [&map](const auto& one) {
+    std::erase_if(coordinators_, [this, &map](const auto& one) {
       const placement::Keyspace* const now = map->Find(one.first);
+      if (now == nullptr) host_.world.Clear(ConditionKind::kSagaFixedAddress, one.first);
       return now == nullptr || now->shards.front().id != one.second->first_shard();
     });
     if (host_.reactors.index() == 0) {  // the others get a coordinator with their first saga
@@ -71,12 +63,7 @@ Task<void> Sagas::FollowMap() {
 Task<Result<SagaStore::Defined>> Sagas::Define(std::string keyspace, std::string json,
                                                Instant deadline) {
   COT_CO_ASSIGN(const saga::Definition definition, saga::ParseDefinition(json));
-  COT_CO_TRY(CheckCalls(definition, host_.speaks_tls, host_.directory.map()->active_version));
-  if (!HasFeature(host_.directory.map()->active_version, Feature::kSagaGrpc) &&
-      std::ranges::any_of(definition.steps, IsGrpcOrHedged)) {
-    co_return Fail(ErrorCode::kUnimplemented,
-                   "Steps with 'grpc' or 'hedge' need all nodes to be upgraded.");
-  }
+  COT_CO_TRY(CheckCalls(definition));
   if (keyspace == kSagaKeyspace && host_.directory.map()->Find(keyspace) == nullptr) {
     keyspace::Promise promise{.name = keyspace, .partition = keyspace::Partition::kRange};
     COT_CO_TRY(co_await MakeNeededKeyspace(&host_.world.executor(), &host_.control,

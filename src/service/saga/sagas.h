@@ -26,7 +26,6 @@ class Sagas {
     const Peers& peers;
     net::Outgoing& outgoing;  ///< the first reactor's
     Streams* streams = nullptr;
-    bool speaks_tls = false;
     PerReactor<Sagas> reactors{};
   };
   explicit Sagas(Host host) : host_(std::move(host)), writers_(host_.streams) {

@@ -1,6 +1,7 @@
 // What waited for its time, and what other coordinators have left behind, this node's earlier start
 // among them.
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 
 #include <algorithm>
 #include <optional>
@@ -74,6 +75,7 @@ std::set<NodeId> SagaCoordinator::Away() const {
 
 void SagaCoordinator::Start() {
   scope_.Spawn(Watch());
+  scope_.Spawn(ReportFixedAddresses());
   runtime::JobSpec spec{.kind = runtime::JobKind::kPurge,
                         .subject = fmt::format("sagas of keyspace {}", store_.keyspace())};
   scope_.Spawn(runtime::RunJob(
@@ -282,13 +284,38 @@ Task<Status> ForgetSome(RangeTransaction* transaction, std::uint64_t before_ms, 
 }
 }  // namespace
 
-Task<Result<runtime::JobStep>> SagaCoordinator::ForgetOld() {
+bool SagaCoordinator::MaintainsKeyspace() const {
   const placement::ClusterMapPtr map = host_.directory.map();
   const placement::Keyspace* const keyspace = map->Find(store_.keyspace());
-  if (keyspace == nullptr || !host_.directory.IsOpen(*keyspace, keyspace->shards.front()) ||
-      host_.directory.control().IsBeingRestored(store_.keyspace())) {
-    co_return runtime::JobStep::IdleFor(kPurgeInterval);
+  return keyspace != nullptr && host_.directory.IsOpen(*keyspace, keyspace->shards.front()) &&
+         !host_.directory.control().IsBeingRestored(store_.keyspace());
+}
+
+Task<void> SagaCoordinator::ReportFixedAddresses() {
+  constexpr std::size_t kNamesMax = 10;
+  runtime::World& world = host_.store.world;
+  for (Duration pause = kLookAnyway;;) {
+    co_await runtime::Sleep(world.executor(), pause);
+    pause = kLookAnyway;
+    if (!MaintainsKeyspace()) {
+      world.Clear(ConditionKind::kSagaFixedAddress, store_.keyspace());
+      continue;
+    }
+    auto names = co_await store_.UnconfirmedAddresses(world.Now() + kReadWithin);
+    if (!names) continue;
+    if (names->empty()) {
+      world.Clear(ConditionKind::kSagaFixedAddress, store_.keyspace());
+      pause = kPurgeInterval;  // only a restore can bring one
+      continue;
+    }
+    names->resize(std::min(names->size(), kNamesMax));
+    world.Raise(ConditionKind::kSagaFixedAddress, store_.keyspace(),
+                fmt::format("definitions to apply again: {}", fmt::join(*names, ", ")));
   }
+}
+
+Task<Result<runtime::JobStep>> SagaCoordinator::ForgetOld() {
+  if (!MaintainsKeyspace()) co_return runtime::JobStep::IdleFor(kPurgeInterval);
   const std::uint64_t before_ms = store_.NowMs() - kKeptMs;
   std::size_t seen = 0;
   const auto body = [&](RangeTransaction& t) { return ForgetSome(&t, before_ms, &seen); };
