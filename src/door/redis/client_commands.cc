@@ -310,7 +310,7 @@ void RunHello(DoorState& door, Connection& connection, Words words, Reply& reply
   answer.Bulk("server");
   answer.Bulk("redis");
   answer.Bulk("version");
-  answer.Bulk(ReportedVersion(*door.directory.map()));
+  answer.Bulk(kReportedVersion);
   answer.Bulk("proto");
   answer.Integer(protocol);
   answer.Bulk("id");

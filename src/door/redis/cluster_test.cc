@@ -5,7 +5,6 @@
 #include <map>
 #include <set>
 
-#include "base/feature.h"
 #include "base/random.h"
 #include "door/common/testing/fake_node.h"
 #include "door/redis/cluster_subscribers.h"
@@ -170,10 +169,6 @@ TEST_F(TwoOfThree, HalfWrittenKeysAreReadElsewhere) {
 }
 
 TEST_F(TwoOfThree, AReadThatIsPassedOnSeesTheWritesOfItsConnection) {
-  auto map = std::make_shared<placement::ClusterMap>(*control.map());
-  ++map->version;
-  map->active_version = MinVersionOf(Feature::kSessions);
-  for (const auto& each : machines) each->control.Set(map);
   StandInLeaderless& second = machine(2).leaderless;
   Client two(world, NodeId(2));
   EXPECT_EQ(two.Ask("COTERIE READ 1"), "+OK");
@@ -181,7 +176,7 @@ TEST_F(TwoOfThree, AReadThatIsPassedOnSeesTheWritesOfItsConnection) {
   EXPECT_EQ(two.Ask("SADD set member"), ":1");
   second.half_written = "set";
   EXPECT_EQ(two.Ask("SCARD set"), "(none)");
-  machine(3).leaderless.Merge(second, map->Find("crdt")->ShardOf("set").id);
+  machine(3).leaderless.Merge(second, control.map()->Find("crdt")->ShardOf("set").id);
   two.Run(100ms);
   EXPECT_EQ(two.Take(), ":1");
 }
@@ -356,10 +351,6 @@ TEST_F(TwoNodes, SubscribersOfTheClusterAreTold) {
 }
 
 TEST_F(TwoNodes, ASubscriberThatMissedAMessageIsDisconnected) {
-  auto map = std::make_shared<placement::ClusterMap>(*control.map());
-  ++map->version;
-  map->active_version = 12;
-  machine(1).control.Set(std::move(map));
   Client near(world, NodeId(1)), far(world, NodeId(2)), publisher(world, NodeId(1));
   near.Ask("SUBSCRIBE c");
   far.Ask("PSUBSCRIBE *");

@@ -6,7 +6,6 @@
 #include <span>
 #include <utility>
 
-#include "base/feature.h"
 #include "base/knob.h"
 #include "door/redis/connection.h"
 #include "door/redis/door_state.h"
@@ -19,7 +18,6 @@
 #include "model/redis/reply/text.h"
 #include "model/redis/types/gather.h"
 #include "model/redis/words/range_kind.h"
-#include "model/redis/words/redis8.h"
 
 namespace coterie::door::redis {
 namespace {
@@ -98,19 +96,6 @@ bool IsAboutKeyspace(const Command& row, Words words, const placement::Keyspace*
     default:
       return false;
   }
-}
-
-/// Checks a command that the keyspace supports. False, with the error written: it is refused.
-bool MayRunNow(const DoorState& door, const Context& context, const Command& row, Reply& reply) {
-  if ((row.flags & kSince8) != 0 && !HasFeature(context.map->active_version, Feature::kRedis8)) {
-    reply.Error(NeedsRedis8(ToUpper(row.name)));
-    return false;
-  }
-  if (context.transaction->queueing() && !OtherFlushedDatabases(door, context).empty()) {
-    reply.Error("ERR FLUSHALL of several databases is not allowed inside MULTI");
-    return false;
-  }
-  return true;
 }
 
 /// Whether PUBSUB is asked about the subscribers of the whole cluster.
@@ -417,7 +402,10 @@ bool Connection::BeginOnKeyspace(const Command& row, Words words, Reply& reply) 
     Refused(row);
     return false;
   }
-  if (!MayRunNow(door_, context_, row, reply)) {
+  const std::string_view refusal =
+      FlushRefusal(*context_.map, context_.keyspace->promise.name, row.id, transaction_.queueing());
+  if (!refusal.empty()) {
+    reply.Error(refusal);
     Refused(row);
     return false;
   }
@@ -464,7 +452,7 @@ bool Connection::BeginOnKeyspace(const Command& row, Words words, Reply& reply) 
   }
   if (traveller_ != nullptr && executor != &door_.ordered) executor = door_.first_lane.get();
   if (DatabaseToCreate(*context_.map, row, words)) executor = &door_.waiting;
-  if (!OtherFlushedDatabases(door_, context_).empty()) executor = &door_.waiting;
+  if (!OtherFlushedDatabases(context_).empty()) executor = &door_.waiting;
   Suspend(executor, words);
   return true;
 }

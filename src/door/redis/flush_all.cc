@@ -4,47 +4,48 @@
 
 #include "door/redis/door_state.h"
 #include "keyspace/redis_database.h"
-#include "node/settings/redis_flushall.h"
+#include "keyspace/redis_patterns.h"
+#include "keyspace/reserved_names.h"
 
 namespace coterie::door::redis {
 namespace {
 
-std::vector<const placement::Keyspace*> FlushedAlongWith(const DoorState& door,
-                                                         const placement::ClusterMap& map,
-                                                         const keyspace::Promise& selected) {
-  const auto is_database = [](const keyspace::Promise& promise) {
-    return keyspace::HoldsRedis(promise) && promise.redis_database != keyspace::kNoRedisDatabase;
-  };
-  if (!is_database(selected)) return {};
-  const std::string setting(node::kRedisFlushallSetting);
+/// A number does not make a keyspace Redis's own: etcd, SQL and the HTTP API store data in numbered
+/// keyspaces too. A `redis` that an earlier release has created may have the etcd model.
+bool BelongsToRedis(const keyspace::Promise& promise) {
+  return promise.redis_database != keyspace::kNoRedisDatabase && KindOf(promise) == kKv &&
+         !keyspace::IsNonRedisName(promise.name) &&
+         (keyspace::HoldsRedis(promise) || keyspace::IsDefaultRedisName(promise.name));
+}
+
+std::vector<const placement::Keyspace*> FlushedAlongWith(const placement::ClusterMap& map,
+                                                         std::string_view selected) {
   std::vector<const placement::Keyspace*> others;
   for (const auto& [name, other] : map.keyspaces) {
-    if (name != selected.name && is_database(other.promise) &&
-        door.directory.control().HasSetting(name, setting)) {
-      others.push_back(&other);
-    }
+    if (name != selected && BelongsToRedis(other.promise)) others.push_back(&other);
   }
   return others;
 }
 
 }  // namespace
 
-std::vector<const placement::Keyspace*> OtherFlushedDatabases(const DoorState& door,
-                                                              const Context& context) {
-  if (context.command->id != CommandId::kFlushall) return {};
-  return FlushedAlongWith(door, *context.map, context.keyspace->promise);
+std::string_view FlushRefusal(const placement::ClusterMap& map, std::string_view keyspace,
+                              CommandId command, bool atomic) {
+  if (command != CommandId::kFlushdb && command != CommandId::kFlushall) return "";
+  if (keyspace::IsNonRedisName(keyspace))
+    return "ERR this database cannot be flushed: it stores the data of etcd or of Coterie itself";
+  if (atomic && command == CommandId::kFlushall && !FlushedAlongWith(map, keyspace).empty())
+    return "ERR FLUSHALL of several databases is not allowed in MULTI or a script; use FLUSHDB";
+  return "";
 }
 
-bool FlushesOtherDatabases(const DoorState& door, std::int64_t database) {
-  if (database < 0) return false;
-  const placement::ClusterMapPtr map = door.directory.map();
-  const placement::Keyspace* const selected =
-      map->FindDatabase(static_cast<std::uint32_t>(database));
-  return selected != nullptr && !FlushedAlongWith(door, *map, selected->promise).empty();
+std::vector<const placement::Keyspace*> OtherFlushedDatabases(const Context& context) {
+  if (context.command->id != CommandId::kFlushall) return {};
+  return FlushedAlongWith(*context.map, context.keyspace->promise.name);
 }
 
 runtime::Task<std::string> FlushDatabases(DoorState* door, Context context, OwnedWords words) {
-  const std::vector<const placement::Keyspace*> others = OtherFlushedDatabases(*door, context);
+  const std::vector<const placement::Keyspace*> others = OtherFlushedDatabases(context);
   std::string out;
   for (const placement::Keyspace* const other : others) {
     if (door->connections.at(context.client)->user().MayWriteAll(other->promise.name)) continue;
@@ -53,7 +54,9 @@ runtime::Task<std::string> FlushDatabases(DoorState* door, Context context, Owne
                     other->promise.redis_database));
     co_return out;
   }
-  out = co_await door->ordered.Run(context, words);
+  const bool has_cells = (KindOf(context.keyspace->promise) & kCells) != 0;
+  Executor* const selected = has_cells ? static_cast<Executor*>(door->cells.get()) : &door->ordered;
+  out = co_await selected->Run(context, words);
   if (out.starts_with('-')) co_return out;
   for (const placement::Keyspace* const other : others) {
     context.keyspace = other;

@@ -163,7 +163,7 @@ std::string ServerLines(DoorState& door) {
       "redis_version:{}\r\nredis_mode:{}\r\nserver_name:coterie\r\nnode_id:{}\r\n"
       "arch_bits:64\r\nmultiplexing_api:epoll\r\nrun_id:{:040x}\r\nserver_time_usec:{}\r\n"
       "uptime_in_seconds:{}\r\nuptime_in_days:{}\r\nhz:10\r\nio_threads_active:0\r\n",
-      ReportedVersion(*door.directory.map()), door.cluster.IsAnnounced() ? "cluster" : "standalone",
+      kReportedVersion, door.cluster.IsAnnounced() ? "cluster" : "standalone",
       door.directory.self().value, door.directory.self().value,
       clock::MiddleUs(door.world.DateNow()), uptime, uptime / 86400);
 }

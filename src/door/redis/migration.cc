@@ -86,6 +86,7 @@ Task<Result<std::string>> RunForConnection(DoorState* door, std::uint64_t id, In
 
 bool RunsOnAnyLane(const Command& command, std::uint8_t kind) {
   if (command.id == CommandId::kPing || command.id == CommandId::kEcho) return true;
+  if (command.id == CommandId::kFlushall) return false;  // it reaches other keyspaces
   if ((command.kinds & kDoor) != 0 || (command.flags & kBlocking) != 0) return false;
   if (kind == kKv || kind == kRegisters) {
     // Transactions, the other keyspaces and the clients that a flush invalidates are the first's.

@@ -5,7 +5,6 @@
 #include <utility>
 #include <vector>
 
-#include "base/feature.h"
 #include "door/redis/door_state.h"
 #include "keyspace/data_model.h"
 #include "model/redis/reply/text.h"
@@ -72,7 +71,6 @@ std::optional<std::uint32_t> DatabaseToCreate(const placement::ClusterMap& map,
   if (!named || *named < 1 || *named >= kDefaultDatabases) return std::nullopt;
   const auto database = static_cast<std::uint32_t>(*named);
   if (map.FindDatabase(database) != nullptr) return std::nullopt;
-  if (!HasFeature(map.active_version, Feature::kRedisModel)) return std::nullopt;
   return database;
 }
 

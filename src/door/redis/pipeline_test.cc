@@ -7,7 +7,6 @@
 #include <string>
 #include <vector>
 
-#include "base/feature.h"
 #include "door/redis/testing/raft_door.h"
 #include "model/kv/redis_model.h"
 
@@ -17,9 +16,6 @@ namespace {
 class PipelineTest : public RaftDoorTest {
  protected:
   PipelineTest() {
-    auto map = std::make_shared<placement::ClusterMap>(*control.map());
-    map->active_version = MinVersionOf(Feature::kRedisResidentRecords);
-    control.Set(std::move(map));
     node.Apply(kv::EncodeSwitchToRedisModel());
     Start(1);
     client = Connect(1, "2");

@@ -93,14 +93,12 @@ class EncodedPush {
 }  // namespace
 
 Publisher::Publisher(runtime::World& world, NodeId self, node::Transport* transport,
-                     std::function<std::vector<NodeId>()> other_nodes,
-                     std::function<bool()> numbered, runtime::MemoryCharge memory)
+                     std::function<std::vector<NodeId>()> other_nodes, runtime::MemoryCharge memory)
     : shared_(world.memory().messages()),
       self_(self),
       transport_(transport),
       other_nodes_(std::move(other_nodes)),
       memory_(std::move(memory)),
-      numbered_(std::move(numbered)),
       sequence_(world, [this](std::string_view stamp) {
         Broadcast(
             std::string{'\0', '\0', kStampOnlyMark}.append(stamp));  // two empty strings first
@@ -229,7 +227,7 @@ std::size_t Publisher::Publish(std::string_view channel, std::string_view messag
     PutLengthPrefixed(body, shard ? std::string(kShardPrefix).append(channel) : channel);
     PutLengthPrefixed(body, message);
     // No client waits for Sentinel's announcements, and a node also sends them while it is cut off.
-    const bool stamped = channel != Sentinel::kHelloChannel && numbered_();
+    const bool stamped = channel != Sentinel::kHelloChannel;
     if (shard || stamped) body += shard ? kShardMessageMark : kPlainMessageMark;
     if (stamped) body += sequence_.Next();
     Broadcast(body);

@@ -25,10 +25,8 @@ enum class Topic : std::uint8_t { kChannel, kPattern, kShard };
 class Publisher {
  public:
   /// `transport` may be null: a node alone. Registers for FrameType::kPublish.
-  /// `numbered` says whether all nodes read the stamps of PublishSequence.
   Publisher(runtime::World& world, NodeId self, node::Transport* transport,
-            std::function<std::vector<NodeId>()> other_nodes, std::function<bool()> numbered,
-            runtime::MemoryCharge memory);
+            std::function<std::vector<NodeId>()> other_nodes, runtime::MemoryCharge memory);
 
   void Subscribe(Connection& connection, Topic topic, std::string_view name);
   void Unsubscribe(Connection& connection, Topic topic, std::string_view name);
@@ -80,7 +78,6 @@ class Publisher {
   std::uint64_t messages_ = 0;
   std::uint64_t pushed_bytes_ = 0;
   bool sentinel_hello_seen_ = false;
-  std::function<bool()> numbered_;
   PublishSequence sequence_;
 };
 

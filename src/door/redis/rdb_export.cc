@@ -6,7 +6,6 @@
 #include <map>
 
 #include "base/coding.h"
-#include "base/feature.h"
 #include "clock/wall_interval.h"
 #include "door/redis/connection.h"
 #include "door/redis/connection_user.h"
@@ -256,9 +255,6 @@ Task<std::string> SendRdbFile(DoorState* door, Context context) {
         "Redis replicas")
         .error();
   }
-  // The version that has replication slots also has the requests for pages of a snapshot.
-  if (!HasFeature(door->directory.map()->active_version, Feature::kLogicalReplication))
-    co_return RdbRefusal("ERR SYNC needs cluster version 12").error();
   RdbFileWriter writer(*door, connection, std::move(context));
   RdbResult<std::string> rest = co_await writer.Run();
   if (rest) co_return std::move(*rest);

@@ -7,7 +7,6 @@
 #include <set>
 #include <utility>
 
-#include "base/feature.h"
 #include "door/common/host.h"
 #include "door/redis/door_state.h"
 #include "door/redis/flush_all.h"
@@ -145,9 +144,6 @@ DoorState::DoorState(runtime::World& the_world, RedisDoorOptions the_options)
       pause(world.executor()),
       publisher(
           world, directory.self(), options.transport, [this] { return NodesOf(directory); },
-          [this] {
-            return HasFeature(directory.map()->active_version, Feature::kPublishSequences);
-          },
           world.memory().Charge(runtime::MemoryConsumer::kRedis)),
       subscribers(world, directory.self(), options.transport, publisher,
                   [this] { return NodesOf(directory); }),
@@ -180,8 +176,10 @@ DoorState::DoorState(runtime::World& the_world, RedisDoorOptions the_options)
            },
            .kv_shard = [this](ShardId shard) { return directory.Local(&node::Kind::kv, shard); },
            .connected = [this](NodeId node) { return options.router->IsConnected(node); },
-           .flushes_others =
-               [this](std::int64_t database) { return FlushesOtherDatabases(*this, database); }}),
+           .flush_refusal =
+               [this](std::string_view keyspace, CommandId command) {
+                 return FlushRefusal(*directory.map(), keyspace, command, /*atomic=*/true);
+               }}),
       waiting(*this),
       sessions(*this),
       tracking(*this),
@@ -267,7 +265,7 @@ std::string DoorState::HintFor(const Command& command, const placement::ClusterM
   const placement::Keyspace* best = nullptr;
   for (const auto& [name, keyspace] : map.keyspaces) {
     if ((command.kinds & KindOf(keyspace.promise)) == 0) continue;
-    // An application that follows the hint may send FLUSHDB, which would erase etcd's data.
+    // An application that follows the hint would store its keys among etcd's.
     if (name == kEtcdKeyspace) continue;
     if (map.FindDatabase(keyspace.promise.redis_database) != &keyspace) continue;
     if (best == nullptr || keyspace.promise.redis_database < best->promise.redis_database)

@@ -104,7 +104,7 @@ void RunServerCommand(DoorState& door, Words words, Reply& reply, CommandId id) 
     case CommandId::kDebug:
       return RunDebug(words, reply);
     case CommandId::kLolwut:
-      return reply.Verbatim(fmt::format("Redis ver. {}\n", ReportedVersion(*door.directory.map())));
+      return reply.Verbatim(fmt::format("Redis ver. {}\n", kReportedVersion));
     default:
       return reply.Error(fmt::format("ERR {} is not served here", ToUpper(words[0])));
   }

@@ -150,17 +150,9 @@ class ReplicaElsewhere : public DoorTest {
     control.Add({.name = "main", .replicas = 1, .redis_database = 0}, {NodeId(2)}, 1);
     kv = &node_;
     Start(2);
-    Activate(node::kNewestVersion);
     machine(1).routes.ordered.store = nullptr;
   }
   ~ReplicaElsewhere() override { machines.clear(); }
-
-  void Activate(std::uint32_t version) {
-    auto map = std::make_shared<placement::ClusterMap>(*control.map());
-    ++map->version;
-    map->active_version = version;
-    for (const auto& each : machines) each->control.Set(map);
-  }
 
   FakeNode node_{world};
 };
@@ -183,20 +175,6 @@ TEST_F(ReplicaElsewhere, ALevelTravels) {
   // What was not noted is asked for when a token is made.
   EXPECT_TRUE(client.Ask("COTERIE TOKEN").starts_with('"'));
   EXPECT_EQ(node_.barriers, 3);
-}
-
-// While some node does not know of sessions on logs yet, nobody notes how far a write was: the
-// first read after that asks for the newest.
-TEST_F(ReplicaElsewhere, ASessionBeginsBeforeItIsKnown) {
-  Activate(5);
-  Client client(world, NodeId(1));
-  EXPECT_EQ(client.Ask("COTERIE READ session"), "+OK");
-  EXPECT_EQ(client.Ask("SET k 1"), "+OK");
-  Activate(node::kNewestVersion);
-  EXPECT_EQ(client.Ask("GET k"), "\"1\"");
-  EXPECT_EQ(node_.barriers, 1);
-  EXPECT_EQ(client.Ask("GET k"), "\"1\"");
-  EXPECT_EQ(node_.barriers, 1);
 }
 
 }  // namespace

@@ -9,7 +9,6 @@
 #include <vector>
 
 #include "base/assert.h"
-#include "base/feature.h"
 #include "base/metrics.h"
 #include "base/status.h"
 #include "model/redis/commands/mutants.h"
@@ -295,7 +294,6 @@ Task<std::string> BlockedClients::ReadInTurn(Context context, OwnedWords words,
 }
 
 Task<void> BlockedClients::Withdraw(Context context, const Waiter* waiter) {
-  if (!HasFeature(context.map->active_version, Feature::kRedisReservations)) co_return;
   context.deadline = world_.Now() + kWithdrawalTimeout;
   context.operation =
       EncodePopAttempt({.claimant = {.id = claimant_id_, .losses = kWithdrawn}, .is_retry = true});
@@ -390,8 +388,7 @@ std::vector<std::string> BlockedClients::PreferredKeys(const Waiter& waiter) con
 
 std::string BlockedClients::OperationOf(const Context& context, const Waiter& waiter,
                                         bool is_retry) {
-  if (context.command->id == CommandId::kXread ||
-      !HasFeature(context.map->active_version, Feature::kRedisReservations)) {
+  if (context.command->id == CommandId::kXread) {
     return is_retry ? std::string(kTakes) : std::string();
   }
   if (claimant_id_ == 0) claimant_id_ = world_.random().Next() | 1U;
@@ -417,11 +414,8 @@ Task<std::string> BlockedClients::Try(Context context, Waiter* waiter) {
   if (std::exchange(line.grown, false)) ++waiter->losses;
   context.operation = OperationOf(context, *waiter, /*is_retry=*/true);
   if (!line.name.second.empty() && waiter->losses > 0 && claimant_id_ != 0) line.reserved = true;
-  // News of a preferred key may be late. A node before version 12 expects a single source.
-  std::vector<std::string> preferred;
-  if (HasFeature(context.map->active_version, Feature::kRedisReservations)) {
-    preferred = PreferredKeys(*waiter);
-  }
+  // News of a preferred key may be late.
+  const std::vector<std::string> preferred = PreferredKeys(*waiter);
   OwnedWords words = WithSource(*context.command, waiter->words, line.name.first, preferred);
   std::string reply = co_await run_(context, std::move(words));
   if (!preferred.empty() && reply.starts_with("-WRONGTYPE")) {  // a blocked client ignores that key

@@ -222,7 +222,6 @@ TEST_F(Blocked, TheFirstKeyWithElementsIsPoppedWhileOthersWait) {
 }
 
 TEST_F(Blocked, LateNewsDoesNotChangeThePriorityOfKeys) {
-  UseVersion(12);
   OrderedCommands elsewhere(world, {[](std::string_view) -> node::KvKeyspace* { return nullptr; },
                                     {},
                                     std::bind_front(ForwardSomeLate, &world, &commands)});
@@ -237,8 +236,6 @@ TEST_F(Blocked, LateNewsDoesNotChangeThePriorityOfKeys) {
 
 class Overtaken : public Blocked {
  protected:
-  Overtaken() { UseVersion(12); }
-
   /// A push and the pop of another client arrive together.
   void Race() {
     Begin(*pusher_, {"RPUSH", "l", "a"});

@@ -393,6 +393,8 @@ TEST_P(ModelCollections, AChangeCostsItsOwnSize) {
   EXPECT_LT(node.proposed.back().size(), 300u);
   EXPECT_EQ(Do("DEL z"), "1");
   EXPECT_LT(node.proposed.back().size(), 300u);
+  commands.SweepExpired("main");
+  world.executor().Advance(Duration(10s));
   EXPECT_EQ(Records(), 0u);
 }
 
@@ -426,25 +428,19 @@ TEST_P(ModelCollections, LargeOnesAreDrawnFrom) {
   EXPECT_EQ(std::count(five.begin(), five.end(), ':'), 5);
 }
 
-// More than a transaction may hold is refused, and nothing of it happens.
-TEST_F(OrderedCollections, RefuseTooLargeChanges) {
+// More than one log entry may hold runs as a large transaction.
+TEST_F(OrderedCollections, TakeLargeChanges) {
   OwnedWords words = {"SADD", "s"};
   for (int i = 0; i < 10'001; ++i) words.push_back(std::to_string(i));
-  EXPECT_NE(Raw(*self, words).find("COT-3004"), std::string::npos);
-  EXPECT_EQ(Do("SCARD s"), "0");
+  EXPECT_EQ(Raw(*self, words), ":10001\r\n");
+  EXPECT_EQ(Do("SCARD s"), "10001");
 }
 
-/// A cluster whose active version leaves the elements of large deleted collections for later.
+/// The elements of large deleted collections are left for later.
 class DeferredRemovals : public OrderedCollections {
  protected:
   static constexpr std::size_t kElements = 1001;
 
-  DeferredRemovals() {
-    auto newer = std::make_shared<placement::ClusterMap>(*map);
-    newer->active_version = 10;
-    map = newer;
-    self = Connect();
-  }
   /// `type`: the command that adds to it.
   void Fill(const std::string& type, const std::string& key) {
     OwnedWords words = {type, key};

@@ -156,7 +156,7 @@ class CommandCosts : public OrderedTest, public testing::WithParamInterface<std:
   }
 
   void Prepare(Objects& objects, RunMode mode, kv::UndoLists& undo) {
-    objects.defers_removal = objects.chunks_strings = objects.redis8 = objects.packs = true;
+    objects.defers_removal = objects.chunks_values = true;
     objects.kv().may_grow = mode != RunMode::kLarge;
     objects.kv().may_clear = true;
     if (mode == RunMode::kLarge) {

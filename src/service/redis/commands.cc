@@ -7,7 +7,6 @@
 #include <utility>
 #include <vector>
 
-#include "base/feature.h"
 #include "keyspace/redis_database.h"
 #include "keyspace/traits.h"
 #include "model/redis/reply/reply_limits.h"
@@ -112,6 +111,7 @@ RaftJobs& OrderedCommands::State::Jobs(const std::string& keyspace, ShardId shar
     slot = std::make_unique<RaftJobs>(
         world, cursors, scripting, [this, keyspace, shard] { return ReplicaOf(keyspace, shard); },
         parts.history);
+    slot->keyspace_name = keyspace;
   }
   return *slot;
 }
@@ -136,24 +136,11 @@ RaftJobs& OrderedCommands::State::Jobs(const placement::ClusterMap& map,
   found.database = keyspace::SignedRedisDatabase(promise.redis_database);
   // Where a leader is appointed, revisions that went with the one before it come again.
   found.revisions_recur = keyspace::TraitsOf(promise).appointed;
-  found.minitransactions =
-      HasFeature(map.active_version, found.revisions_recur ? Feature::kLostMinitransactions
-                                                           : Feature::kMinitransactions);
-  found.events_together = HasFeature(map.active_version, Feature::kEventsTogether);
-  found.command_options = HasFeature(map.active_version, Feature::kCommandOptions);
   found.shards = std::max<std::size_t>(served.shards.size(), 1);
-  found.redis8 = HasFeature(map.active_version, Feature::kRedis8);
-  found.entry_hashes = HasFeature(map.active_version, Feature::kRedisEntryHashes);
-  found.packs = HasFeature(map.active_version, Feature::kRedisPacking);
-  found.forwards_no_touch = HasFeature(map.active_version, Feature::kRedisNoTouch);
-  found.reports_missed = HasFeature(map.active_version, Feature::kRedisReservations);
   if (shard != ShardId()) {
     found.slots = placement::SlotsOfShard(ShardIndexOf(served, shard), found.shards);
   }
-  found.large_jobs = HasFeature(map.active_version, Feature::kStagedTxns);
-  found.chunks_elements = HasFeature(map.active_version, Feature::kRedisLongElements);
-  if (!found.call_node && parts.call_at &&
-      HasFeature(map.active_version, Feature::kForwardedRedisJobs)) {
+  if (!found.call_node && parts.call_at) {
     found.call_node = std::bind_front(&State::CallLeader, this, promise.name, shard);
   }
   return found;
@@ -169,8 +156,6 @@ RangeJobs& OrderedCommands::State::RangesOf(const Context& context) {
       return parts.directory != nullptr && parts.directory->control().IsBeingRestored(name);
     };
   }
-  slot->redis8 = HasFeature(context.map->active_version, Feature::kRedis8);
-  slot->entry_hashes = HasFeature(context.map->active_version, Feature::kRedisEntryHashes);
   slot->database = keyspace::SignedRedisDatabase(context.keyspace->promise.redis_database);
   return *slot;
 }
@@ -511,9 +496,6 @@ Task<std::vector<std::string>> OrderedCommands::RunTogether(std::vector<Request>
 }
 
 Task<std::optional<ordered::ExpiringKeys>> OrderedCommands::CountExpiring(Context context) {
-  const bool here = IsByRange(context) || state_->ReplicaOf(context) != nullptr;
-  if (!here && !HasFeature(context.map->active_version, Feature::kExpiringKeyCounts))
-    co_return std::nullopt;
   context.operation = ordered::ExpiringKeys::kOperation;
   OwnedWords words = {"DBSIZE"};
   const std::string reply = co_await state_->RunOnRaft(std::move(context), std::move(words));

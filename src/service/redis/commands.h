@@ -69,7 +69,7 @@ class OrderedCommands final : public Executor {
     /// Whether another node is connected. Empty: the leaders of shards are not balanced.
     std::function<bool(NodeId node)> connected = {};
     /// See Scripting.
-    std::function<bool(std::int64_t database)> flushes_others = {};
+    std::function<std::string_view(std::string_view keyspace, CommandId)> flush_refusal = {};
   };
 
   OrderedCommands(runtime::World& world, Parts parts);

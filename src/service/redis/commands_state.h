@@ -20,7 +20,7 @@ struct OrderedCommands::State {
         parts(std::move(the_parts)),
         cursors(the_world.random()),
         scripting(the_world, parts.publishing) {
-    scripting.flushes_others = parts.flushes_others;
+    scripting.flush_refusal = parts.flush_refusal;
   }
 
   // Wherever a function takes a `shard`, it is as Context::shard: 0 for a keyspace of one shard.

@@ -16,10 +16,6 @@ namespace {
 class BatchesInFlight : public OrderedTest {
  protected:
   BatchesInFlight() {
-    auto next = std::make_shared<placement::ClusterMap>(*map);
-    next->active_version = 11;
-    map = std::move(next);
-    self = Connect();
     node.Apply(kv::EncodeSwitchToRedisModel());
     reference_.Apply(kv::EncodeSwitchToRedisModel());
   }
@@ -259,7 +255,7 @@ TEST_F(NewDatabase, AFirstWriteBeforeTheSwitchStartsNoConversion) {
   auto next = std::make_shared<placement::ClusterMap>(*map);
   next->keyspaces.at("main").promise.partition = keyspace::Partition::kBySlot;
   map = std::move(next);
-  UseVersion(MinVersionOf(Feature::kRedisModel));
+  self = Connect();
   EXPECT_EQ(Raw(*self, {"RPUSH", "l", "a"}), ":1\r\n");
   EXPECT_FALSE(kv::KeepsHistory(node.store()));
   EXPECT_TRUE(IsConverted());

@@ -18,7 +18,6 @@ enum ForwardedFlag : std::uint16_t {
   kFlagAwaited = 4,
   kFlagResp3 = 8,
   kFlagScriptRead = 16,
-  // No forwarded job has these before version 12 is active:
   kFlagNoTouch = 32,
   kFlagAcquiresKey = 64,
   kFlagReleasesKey = 128,

@@ -170,7 +170,7 @@ std::string RaftJobs::Execute(Objects& objects, const Job& job) {
   if (!out.empty()) return out;
   for (const Watched& watched : job.watched) {
     Objects::Version version = objects.VersionOf(watched.key);
-    if (watched.version.term != 0) version.term = objects.term;  // version 9 tells none
+    if (watched.version.term != 0) version.term = objects.term;  // 0: none was known
     if (IsUnchanged(watched.version, version)) continue;
     Reply(out, job.protocol).NullArray();
     return out;
@@ -223,7 +223,7 @@ bool RaftJobs::ReserveReplies(const Jobs& jobs, Happened& happened,
     happened.replies.resize(i + 1);
     happened.replies[i] = Encoded(reserved.error(), job.protocol);
     // As a large job it waits for memory. A blocked client might leave meanwhile.
-    const bool waits = large_jobs && !after_many && !job.awaited && held.back().MayWait();
+    const bool waits = !after_many && !job.awaited && held.back().MayWait();
     happened.outcome = waits ? Happened::kLarge : Happened::kRefused;
     return false;
   }
@@ -255,16 +255,14 @@ std::optional<std::pair<std::string, std::string>> RaftJobs::BlindSet(const Job&
   if (!alike || !change[0].write || !change[0].value) return std::nullopt;
   const auto& value = *change[0].value;
   std::string command = EncodeBlindSet(queued.words[1], value.bytes, value.expires_at_ms);
-  if (command_options) {
-    // It would remove a large collection in the foreground.
-    node::KvKeyspace* const keyspace = keyspace_();
-    if (keyspace != nullptr && HoldsCollection(keyspace->store(), queued.words[1])) {
-      return std::nullopt;
-    }
-    const Job* const alone = &job;
-    const std::string receipt = EncodeReceipt(std::span(&alone, 1), std::span(reply, 1));
-    kv::AppendOptions(command, OptionsFor({.pausable = true}, job, receipt));
+  // It would remove a large collection in the foreground.
+  node::KvKeyspace* const keyspace = keyspace_();
+  if (keyspace != nullptr && HoldsCollection(keyspace->store(), queued.words[1])) {
+    return std::nullopt;
   }
+  const Job* const alone = &job;
+  const std::string receipt = EncodeReceipt(std::span(&alone, 1), std::span(reply, 1));
+  kv::AppendOptions(command, OptionsFor({.pausable = true}, job, receipt));
   return std::pair(std::move(command), std::move(reply[0]));
 }
 

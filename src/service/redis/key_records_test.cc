@@ -72,7 +72,7 @@ class KeyRecords : public BlockedTest {
   Cost CostOf(std::string_view line) {
     ordered::Cursors cursors(world.random());
     ordered::Objects objects(node.store(), {.random = world.random(), .cursors = cursors});
-    objects.defers_removal = objects.chunks_strings = true;
+    objects.defers_removal = objects.chunks_values = true;
     const OwnedWords owned = Split(line);
     const std::vector<std::string_view> words(owned.begin(), owned.end());
     const Command& row = *FindCommand(words[0]);
@@ -252,7 +252,6 @@ TEST_F(KeyRecords, DbsizeCountsItsOwnTransaction) {
 }
 
 TEST_F(KeyRecords, TheJobConvertsEveryKindOfKey) {
-  UseVersion(MinVersionOf(Feature::kRedisLongElements));
   const std::string odd("\0odd", 4);
   const std::string medium = Pattern(3 * kMiB / 2 - 100, 1), huge = Pattern(2 * kMiB + 5, 2);
   for (int i = 0; i < 500; ++i) Do(fmt::format("SET n{} {} EX 1000", i, i));
@@ -320,10 +319,6 @@ TEST_F(KeyRecords, AConversionHidesNoChangeFromWatch) {
 
 class LongElements : public OnEveryModel<KeyRecords> {
  protected:
-  void SetUp() override {
-    UseVersion(MinVersionOf(Feature::kRedisLongElements));
-    OnEveryModel::SetUp();
-  }
   void TearDown() override { EXPECT_EQ(IsConverted() ? Audit() : "", ""); }
   const std::string one = Pattern(2 * kMiB + 77, 1);
   const std::string two = Pattern(kMiB + 1, 2);
@@ -365,13 +360,6 @@ TEST_P(LongElements, InListsAndStreams) {
               "*1\r\n*2\r\n" + BulkOf("7-1") + "*2\r\n" + BulkOf("f") + BulkOf(one));
   Expect("XDEL x 7-1 -> 1\n LSET m 0 short -> OK");
   EXPECT_LE(Stored(), 6U);
-}
-
-TEST_F(KeyRecords, LongValuesWaitForTheirFormatVersion) {
-  UseVersion(10);
-  EXPECT_TRUE(Send({"RPUSH", "l", Pattern(3 * kMiB, 1)}).starts_with("-COT COT-3004"));
-  EXPECT_EQ(Send({"RPUSH", "l", Pattern(kMiB + 1, 1)}), ":1\r\n");
-  EXPECT_EQ(Stored(), 2U);
 }
 
 TEST_F(KeyRecords, MembersAndFieldsMayBeLong) {

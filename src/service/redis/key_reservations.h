@@ -23,7 +23,7 @@ namespace coterie::redis::ordered {
 
 struct Job;
 
-/// The origin of a blocking pop or XREADGROUP, from version 12.
+/// The origin of a blocking pop or XREADGROUP.
 struct Claimant {
   std::uint64_t id = 0;      ///< of its BlockedClients; 0: the job is no such pop
   std::uint64_t losses = 0;  ///< earlier retries of its client that found nothing

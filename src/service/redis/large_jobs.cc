@@ -78,7 +78,7 @@ struct RaftJobs::LargeAttempt {
     owner.Prepare(*objects, store);
     KvTransaction& kv = objects->kv();
     kv.may_be_mini = false;
-    kv.may_patch = objects->packs;
+    kv.may_patch = true;
     records.reader = &kv;
     objects->sliced = &run.emplace(owner.world_, kv);
     objects->fresh = true;

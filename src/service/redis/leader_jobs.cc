@@ -264,7 +264,6 @@ Task<RaftJobs::Submitted> RaftJobs::ForwardIfFollowing(std::string_view key, std
   const node::ReplicaStatus status = keyspace->replica().status();
   const bool follows = status.leader != NodeId() && status.leader != status.self;
   if (!follows || !MayForward(jobs)) co_return Submitted();
-  for (Job& job : jobs) job.accesses.no_touch = job.accesses.no_touch && forwards_no_touch;
   runtime::Waits* const waits = co_await runtime::CurrentWaits();
   runtime::NoteWait(waits, runtime::Waits::For::kNode, world_.Now());
   Submitted done = co_await Forward(key, jobs, keyspace);

@@ -191,15 +191,15 @@ TEST_F(Lists, PositionsEnd) {
   )");
 }
 
-// More than a transaction may hold is refused whole.
-TEST_F(Lists, LargeChangesAreRefused) {
+// More than one log entry may hold runs as a large transaction.
+TEST_F(Lists, TakeLargeChanges) {
   std::vector<std::string> push = {"RPUSH", "l"};
   for (int i = 0; i < 9000; ++i) push.emplace_back("same");
   EXPECT_EQ(Raw(*self, push), ":9000\r\n");
   EXPECT_EQ(Raw(*self, push), ":18000\r\n");
   EXPECT_EQ(Do("LPUSH l other"), "18001");
-  EXPECT_EQ(Do("LREM l 0 same").substr(0, 13), "-COT COT-3004");
-  EXPECT_EQ(Do("LLEN l"), "18001");
+  EXPECT_EQ(Do("LREM l 0 same"), "18000");
+  EXPECT_EQ(All("l"), Text({"other"}));
   EXPECT_EQ(Do("LTRIM l 9000 8999"), "OK");
   EXPECT_EQ(Records(), 0u);
 }

@@ -41,6 +41,7 @@ TEST_F(OrderedMutants, ScanUnguarded) {
 }
 
 TEST_F(OrderedMutants, HalfScripts) {
+  Do("CONFIG SET script-cpu-limit 20");
   active_mutant = Mutant::kHalfScripts;
   Do("EVAL 'redis.call(\"SET\", \"a\", 1) while true do end' 0");
   EXPECT_NE(Do("GET a"), "(nil)") << "survives";

@@ -9,7 +9,6 @@
 #include <utility>
 #include <vector>
 
-#include "base/feature.h"
 #include "base/status.h"
 #include "model/redis/reply/text.h"
 #include "model/redis/types/gather.h"
@@ -156,13 +155,6 @@ Task<std::string> RestoreTaken(const Run* run, Context target, std::string key, 
   co_return reply.starts_with('-') ? reply : std::string(kYes);
 }
 
-Task<std::string> DeleteWatched(const Run* run, Context context, std::vector<Watched> watched,
-                                std::string_view hold_word = "") {
-  std::vector<QueuedCommand> removal = {Queued(CommandId::kDel, watched.front().key)};
-  return Exec(run, std::move(context), std::move(removal), std::move(watched),
-              std::string(hold_word));
-}
-
 Task<std::string> CopyKey(const Run* run, Context context, Context target, OwnedWords words) {
   const bool replaces = std::ranges::any_of(words.begin() + 3, words.end(),
                                             [](auto& w) { return IsWord(w, "replace"); });
@@ -183,42 +175,11 @@ Task<std::string> MoveHeldKey(const Run* run, Context context, Context target, s
     std::ignore = co_await ChangeHold(run, context, key, kReleaseKeyWord);  // or it times out
     co_return reply;
   }
-  reply = co_await DeleteWatched(run, context, std::move(watched), kReleaseKeyWord);
+  std::vector<QueuedCommand> removal = {Queued(CommandId::kDel, key)};
+  reply = co_await Exec(run, context, std::move(removal), std::move(watched),
+                        std::string(kReleaseKeyWord));
   if (reply == kDeletedInExec) co_return std::string(kYes);
   co_return reply.contains("(outcome unknown)") ? reply : UnfinishedMoveReply();
-}
-
-/// Deletes the copy unless a client has changed it. `watch_reply` is from just after its RESTORE;
-/// a change before that shows in the value.
-Task<bool> RetractCopy(const Run* run, Context target, std::string key, const Taken* original,
-                       std::string watch_reply) {
-  const auto version = WatchedVersion(watch_reply);
-  if (!version) co_return false;
-  Taken copy;
-  std::string reply = co_await Take(run, target, key, &copy);
-  if (!reply.empty() || !copy.HasValueOf(*original)) co_return false;
-  std::vector<Watched> watched = {{key, *version}};
-  reply = co_await DeleteWatched(run, std::move(target), std::move(watched));
-  co_return reply == kDeletedInExec;
-}
-
-/// A leader before version 12 cannot hold a key, so MOVE restarts if the source changes.
-Task<std::string> MoveWithRetries(const Run* run, Context context, Context target,
-                                  std::string key) {
-  for (int tries = 0; tries < kTriesMax; ++tries) {
-    Taken taken;
-    std::string reply = co_await Take(run, context, key, &taken);
-    if (reply.empty()) reply = co_await RestoreTaken(run, target, key, taken, false);
-    if (reply != kYes) co_return reply;
-    std::string watch_reply = co_await WatchMovedKey(run, target, key);
-    reply = co_await DeleteWatched(run, context, taken.watched);
-    if (reply == kDeletedInExec) co_return std::string(kYes);
-    // After an error the copy may be the only one.
-    if (!reply.empty()) co_return UnfinishedMoveReply();
-    const bool retracted = co_await RetractCopy(run, target, key, &taken, std::move(watch_reply));
-    if (!retracted) co_return UnfinishedMoveReply();
-  }
-  co_return Encoded({ErrorCode::kContended, Outcome::kNotApplied, "MOVE"}, context.protocol);
 }
 
 /// MOVE from a keyspace of ranges. One transaction locks, reads and deletes the key, and commits
@@ -321,10 +282,7 @@ Task<std::string> RunOnOtherDatabase(Run run, RangeJobs* ranges, Context context
     RangeMove range_move(run, *ranges, context, target, words[1]);
     co_return co_await range_move.Execute();
   }
-  if (HasFeature(context.map->active_version, Feature::kRedisKeyHolds)) {
-    co_return co_await MoveHeldKey(&run, std::move(context), std::move(target), words[1]);
-  }
-  co_return co_await MoveWithRetries(&run, std::move(context), std::move(target), words[1]);
+  co_return co_await MoveHeldKey(&run, std::move(context), std::move(target), words[1]);
 }
 
 }  // namespace coterie::redis::ordered

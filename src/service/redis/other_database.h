@@ -13,7 +13,7 @@ namespace coterie::redis::ordered {
 
 class RangeJobs;
 
-// The argument of an internal EXEC that has a KeyHold on its first key, from version 12.
+// The argument of an internal EXEC that has a KeyHold on its first key.
 inline constexpr std::string_view kAcquireKeyWord = "acquire-key";
 inline constexpr std::string_view kReleaseKeyWord = "release-key";
 

@@ -12,8 +12,7 @@ namespace {
 
 class OtherDatabase : public OrderedTest {
  protected:
-  explicit OtherDatabase(std::uint32_t version = 12) {
-    UseVersion(version);
+  OtherDatabase() {
     auto made = std::make_shared<placement::ClusterMap>(*map);
     made->keyspaces["main"].promise.redis_database = 1;
     made->keyspaces["other"].promise.name = "other";
@@ -176,37 +175,6 @@ TEST_F(OtherDatabase, AKeyConsumedInBothDatabasesFailsTheMove) {
   node.Release();
   world.executor().Settle();
   EXPECT_TRUE(here_->reply.value_or("").contains("outcome unknown")) << here_->reply.value_or("");
-}
-
-class OtherDatabaseInVersion11 : public OtherDatabase {
- protected:
-  OtherDatabaseInVersion11() : OtherDatabase(11) {}
-};
-
-TEST_F(OtherDatabaseInVersion11, AChangedKeyMovesWithoutAHold) {
-  Here("SADD k a");
-  second.hold_proposals = true;
-  Here("MOVE k 2");
-  const auto writer = Connect();
-  EXPECT_EQ(At(*writer, "SADD k b"), "1");
-  second.Release();
-  world.executor().Settle();
-  EXPECT_EQ(here_->reply.value_or(""), ":1\r\n");
-  EXPECT_EQ(There("SCARD k"), "2");
-  EXPECT_EQ(Here("EXISTS k"), "0");
-}
-
-TEST_F(OtherDatabaseInVersion11, ACopyThatAClientHasWrittenStays) {
-  Here("SET k old");
-  node.hold_proposals = true;
-  Here("MOVE k 2");
-  EXPECT_EQ(There("SET k old"), "OK");
-  PutAsEtcd("k", "new");
-  node.Release();
-  world.executor().Settle();
-  EXPECT_TRUE(here_->reply.value_or("").contains("outcome unknown")) << here_->reply.value_or("");
-  EXPECT_EQ(Here("GET k"), "\"new\"");
-  EXPECT_EQ(There("GET k"), "\"old\"");
 }
 
 }  // namespace

@@ -126,23 +126,16 @@ TEST_F(Packs, ASmallCollectionIsOneRecord) {
 }
 
 TEST_F(Packs, CollectionsOfVersion11KeepTheirRecords) {
-  UseVersion(MinVersionOf(Feature::kRedisPacking) - 1);
+  ordered::pack_new_collections = false;
   FillEveryType(3);
   EXPECT_EQ(Records(), 6 + (7 * 3));
-  UseVersion(MinVersionOf(Feature::kRedisPacking));
+  ordered::pack_new_collections = true;
   Expect(R"(HSET h new v -> 1
             XADD x 9-1 f v -> "9-1"
             LMOVE l packed LEFT LEFT -> "e0"
             COPY s t -> 1
             SISMEMBER t member2 -> 1)");
   EXPECT_EQ(Records(), 6 + (7 * 3) + 2 + 4);
-}
-
-TEST_F(Packs, ANodeThatHasNotSeenTheNewVersionServesThem) {
-  FillEveryType(3);
-  UseVersion(MinVersionOf(Feature::kRedisPacking) - 1);
-  Repeat(500, "LPUSH l {0}");
-  Expect("HSET h new v -> 1\n HGET h f1 -> \"v\"\n RPOP l -> \"e2\"");
 }
 
 TEST_F(Packs, EntriesShareRecords) {

@@ -27,7 +27,6 @@ class PipelineJobs : public OrderedTest {
     replica.Apply(kv::EncodeSwitchToRedisModel());
     replica.mutable_status().self = NodeId(2);
     replica.mutable_status().leading = false;
-    leader.minitransactions = leader.command_options = true;
     follower.call_node = std::bind_front(&PipelineJobs::CallLeader, this);
   }
   void TearDown() override { ordered::active_mutant = ordered::Mutant::kNone; }

@@ -123,7 +123,7 @@ bool PipelineReads::RunHandler(const Command& command, Words words) {
   if (!objects_) {
     objects_.emplace(store_, jobs_.surroundings()).fresh = true;
     jobs_.Prepare(*objects_, store_);
-    objects_->kv().may_grow = jobs_.large_jobs;
+    objects_->kv().may_grow = true;
     objects_->kv().interruptible = true;
   }
   Objects& objects = *objects_;

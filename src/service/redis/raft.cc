@@ -114,19 +114,16 @@ EventClasses RaftJobs::Events() {
 
 void RaftJobs::Prepare(Objects& objects, const kv::Store& store) const {
   KvTransaction& kv = objects.kv();
-  kv.may_be_mini = minitransactions;
+  kv.may_be_mini = true;
   kv.revisions_recur = revisions_recur;
   kv.may_clear = !revisions_recur && kv::MayClear(store);
   if (revisions_recur) objects.term = kv::RangeReader::AppliedTerm(store).value;
-  if (command_options) kv.options = {.pausable = true, .term = Term(objects.term)};
+  kv.options = {.pausable = true, .term = Term(objects.term)};
   kv.options.stored = kv::HasRedisModel(store);
-  objects.defers_removal = command_options && world_.Now() >= defer_removals_from_;
-  objects.chunks_elements = chunks_elements;
-  objects.redis8 = redis8;
-  objects.entry_hashes = entry_hashes;
-  objects.packs = packs;
+  objects.defers_removal = world_.Now() >= defer_removals_from_;
+  objects.keyspace_name = keyspace_name;
   objects.slots = slots;
-  objects.chunks_strings = large_jobs;
+  objects.chunks_values = true;
   objects.leading_term = LeadingTerm();
 }
 
@@ -147,7 +144,7 @@ Task<Result<RaftJobs::Happened>> RaftJobs::TryOnce(const Jobs* jobs, std::size_t
     executed.emplace(keyspace->store(), surroundings()).fresh = fresh;
     Prepare(*executed, keyspace->store());
     executed->kv().hopeful = !fresh;
-    executed->kv().may_grow = large_jobs;
+    executed->kv().may_grow = true;
     executed->kv().lock_holder = lock_holder_;
     happened.replies = attempts.Run([&] { return ExecuteSome(*executed, *jobs, max); });
     if (!attempts.missed()) break;
@@ -182,7 +179,7 @@ Task<Result<RaftJobs::Happened>> RaftJobs::TryOnce(const Jobs* jobs, std::size_t
   if (!receipt.empty()) AddReceipt(objects, receipt);
   auto command = objects.kv().Encode();
   if (!command) co_return std::unexpected(std::move(command.error()));
-  if (events_together) kv::PutEventsTogether(*command);
+  kv::PutEventsTogether(*command);
   auto answer = co_await keyspace->replica().Propose(std::move(*command), deadline);
   if (!answer && (Dropped(answer.error()) || StopsDeferring(objects, answer.error()))) {
     happened.outcome = Happened::kDropped;
@@ -225,8 +222,7 @@ Task<Result<std::vector<std::string>>> RaftJobs::Decide(Jobs jobs, bool barrier,
       co_await runtime::Yield(world_.executor());  // it may be a script that takes long
       continue;
     }
-    if (happened->outcome == Happened::kUncounted && large_jobs &&
-        ++countings > kCountingAttemptsMax.value()) {
+    if (happened->outcome == Happened::kUncounted && ++countings > kCountingAttemptsMax.value()) {
       happened->outcome = Happened::kLarge;
     }
     switch (happened->outcome) {

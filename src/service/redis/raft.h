@@ -165,21 +165,12 @@ class RaftJobs {
         hold_released_(world.executor()),
         large_ended_(world.executor()) {}
 
+  std::string keyspace_name;
   // The keyspace's, as the last command's map has it:
   std::int64_t database = 0;
-  bool minitransactions = false;   ///< see KvTransaction::may_be_mini
-  bool revisions_recur = false;    ///< see KvTransaction
-  bool events_together = false;    ///< see kv::PutEventsTogether
-  bool command_options = false;    ///< see kv::CommandOptions; all nodes know garbage records, too
-  bool large_jobs = false;         ///< all nodes know kv::StagedCommand and long strings
-  bool chunks_elements = false;    ///< Feature::kRedisLongElements is active
-  bool redis8 = false;             ///< Feature::kRedis8 is active
-  bool entry_hashes = false;       ///< Feature::kRedisEntryHashes is active
-  bool packs = false;              ///< Feature::kRedisPacking is active
-  bool forwards_no_touch = false;  ///< Feature::kRedisNoTouch is active
-  bool reports_missed = false;     ///< Feature::kRedisReservations is active; see Listen
-  std::size_t shards = 1;          ///< of the keyspace
-  placement::SlotRange slots;      ///< of this shard
+  bool revisions_recur = false;  ///< see KvTransaction
+  std::size_t shards = 1;        ///< of the keyspace
+  placement::SlotRange slots;    ///< of this shard
   /// Has another node call ServeForwarded with the request. Empty: jobs run where they arrive.
   std::function<runtime::Task<Result<std::string>>(NodeId, std::string request, Instant deadline)>
       call_node;
@@ -231,8 +222,8 @@ class RaftJobs {
   /// WATCH.
   runtime::Task<Result<std::vector<Watched>>> Watch(std::vector<std::string> keys,
                                                     Instant deadline);
-  /// Who waits for a key to hold something: see EncodeListens. With `reports_missed`, a key that
-  /// came and went unseen is reported as Held without a type.
+  /// Who waits for a key to hold something: see EncodeListens. A key that came and went unseen is
+  /// reported as Held without a type.
   runtime::Task<std::string> Listen(std::string key, Listens listens, Instant until);
   /// What changes after `since`, until then if nothing does: see EncodeFollows.
   runtime::Task<std::string> Follow(std::int64_t since, Instant until, Instant deadline);

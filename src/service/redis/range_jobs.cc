@@ -130,8 +130,6 @@ Result<RangeJobs::Decided> RangeJobs::Execute(const Records& records, const std:
   Random random(draw.seed);
   Objects objects(records, {draw.now_ms, database, random, cursors_, &scripting_});
   objects.fresh = true;
-  objects.redis8 = redis8;
-  objects.entry_hashes = entry_hashes;
   objects.dates = &draw.dates;
   Decided decided;
   for (const std::string& key : overdue) objects.Find(key);

@@ -47,8 +47,6 @@ class RangeJobs {
                                                     Instant deadline);
   /// The keyspace's number; another one's if it is made anew.
   std::int64_t database = 0;
-  bool redis8 = false;        ///< Feature::kRedis8 is active
-  bool entry_hashes = false;  ///< Feature::kRedisEntryHashes is active
   /// Expired keys stay while this holds.
   std::function<bool()> being_restored = [] { return false; };
   runtime::Task<Result<ExpiringKeys>> CountExpiring(Instant deadline);

@@ -108,7 +108,6 @@ TEST_P(ModelRanks, AreThoseOfASortedVector) {
 
 // A large job keeps a count of its own, which follows its writes.
 TEST_P(ModelRanks, AreRightBetweenTheWritesOfALargeScript) {
-  if (GetParam() == KeyModel::kShared) UseVersion(10);
   Random random(5);
   Model model;
   Add(model, random, 3000);
@@ -152,7 +151,6 @@ TEST_P(ModelRanks, SkipLargeOffsets) {
 }
 
 TEST_P(ModelRanks, DrawsFollowTheWritesOfTheirScript) {
-  if (GetParam() == KeyModel::kShared) UseVersion(10);
   OwnedWords add = {"SADD", "s"};
   for (int i = 1; i <= 2000; ++i) add.push_back(std::to_string(i));
   Raw(*self, add);

@@ -30,10 +30,6 @@ void ExpectExample(const char* script, const auto& ask) {
 
 class Redis8Test : public OrderedPeer {
  protected:
-  void SetUp() override {
-    UseRedis8();
-    OrderedPeer::SetUp();
-  }
   std::string Say(std::string_view line) { return ReplyText::Of(Ours(Split(line))); }
 };
 INSTANTIATE_TEST_SUITE_P(Keyspaces, Redis8Test,
@@ -119,20 +115,6 @@ class Redis8Store : public BlockedTest {
  protected:
   std::uint64_t CountRecords() { return kv::TotalsOf(node.store())->all().records; }
 };
-
-TEST_F(Redis8Store, WritesNothingNewBeforeVersion11) {
-  UseVersion(MinVersionOf(Feature::kRedis8) - 1);
-  Expect("XGROUP CREATE s g 0 MKSTREAM -> OK");
-  const auto revision = node.store().revision();
-  for (const char* line :
-       {"ARSET a 0 x", "ARRING a 2 x", "XNACK s g FAIL IDS 1 1", "XADD s IDMP p i * f v",
-        "XCFGSET s IDMP-MAXSIZE 5", "XREADGROUP GROUP g c CLAIM 1 STREAMS s >",
-        "CONFIG SET notify-keyspace-events KEo"}) {
-    EXPECT_TRUE(Do(line).contains("format version 11")) << line;
-  }
-  EXPECT_EQ(node.store().revision(), revision);
-  Expect("CONFIG SET notify-keyspace-events KEAn -> OK");
-}
 
 // A SET that reads nothing is proposed without running on the key.
 TEST_F(Redis8Store, AConditionalSetReadsItsKey) {

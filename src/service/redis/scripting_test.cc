@@ -25,11 +25,10 @@ TEST_F(OrderedScripts, ErrorsKeepWhatWasWrittenAndBoundsNothing) {
   EXPECT_TRUE(Eval("redis.call('SET', 'a', 1) return redis.call('HGET', 'a', 'f')")
                   .starts_with("-WRONGTYPE"));
   EXPECT_EQ(Do("GET a"), "\"1\"");
+  EXPECT_EQ(Do("CONFIG SET script-cpu-limit 20"), "OK");
   const char* const over[] = {
       "redis.call('SET', 'b', 1) while true do end",
       "redis.call('SET', 'b', 1) while true do redis.pcall('GET', 'b') end",
-      "redis.call('SET', 'b', 1) for i = 1, 10001 do redis.call('SET', i, i) end",
-      "redis.call('SET', 'b', 1) for i = 1, 4 do redis.pcall('SET', i, string.rep('x', 5e5)) end",
   };
   for (const char* text : over) {
     EXPECT_TRUE(Eval(text).starts_with("-COT COT-3004 ")) << text;

@@ -4,6 +4,7 @@
 #include <string>
 
 #include "model/redis/commands/stream.h"
+#include "model/redis/commands/stream_producers.h"
 #include "service/redis/testing/groups.h"
 #include "service/redis/testing/models.h"
 
@@ -20,10 +21,10 @@ TEST_P(ModelGroups, AnEntryIsGivenToOne) { EXPECT_EQ(GivenTo(), 1); }
 TEST_F(GroupsTest, IdmpautoEntriesFromBeforeAnUpgradeAreFoundAndExported) {
   // Redis 8.8.0 stores this ID for the entry.
   const std::string id = "\x5a\x22\xd6\xcc\xac\x45\x87\x4c\x32\x98\x62\x5f\xd9\x73\xbd\xa4";
-  UseVersion(MinVersionOf(Feature::kRedis8));
-  const std::string added = Do("XADD s IDMPAUTO p * a 1 bb 2");
-  EXPECT_FALSE(Do("DUMP s").contains(id)) << "nodes of version 11 would not find it";
-  UseVersion(MinVersionOf(Feature::kRedisEntryHashes));
+  const std::vector<std::string_view> fields = {"a", "1", "bb", "2"};
+  const std::string stored = ordered::LegacyIdempotentIdOf(fields);
+  const std::string added =
+      ReplyText::Of(Raw(*self, {"XADD", "s", "IDMP", "p", stored, "*", "a", "1", "bb", "2"}));
   EXPECT_EQ(Do("XADD s IDMPAUTO p * a 1 bb 2"), added);
   EXPECT_TRUE(Do("DUMP s").contains(id));
 }

@@ -317,10 +317,8 @@ TEST_F(OrderedStrings, ReadsWaitForABarrier) {
 
 // A value over the bound is refused by name, and nothing happens.
 TEST_F(OrderedStrings, RefusesWhatIsTooLarge) {
-  const std::string large(2u << 20, 'x');
-  EXPECT_NE(Raw(*self, {"SET", "k", large}).find("COT-3004"), std::string::npos);
+  EXPECT_NE(Do("SETRANGE k 67108863 xx").find("-ERR string exceeds"), std::string::npos);
   EXPECT_EQ(Do("EXISTS k"), "0");
-  EXPECT_NE(Do("SETRANGE k 1572863 xx").find("-ERR string exceeds"), std::string::npos);
 }
 
 // Commands of many connections on one key share transactions: all are counted, in few proposals.

@@ -7,7 +7,6 @@
 #include <utility>
 
 #include "base/coding.h"
-#include "base/feature.h"
 #include "base/knob.h"
 #include "model/redis/reply/text.h"
 #include "service/redis/long_exec.h"
@@ -40,8 +39,7 @@ std::string Transaction::Limits::ErrorText() const {
 }
 
 Transaction::Limits Transaction::LimitsOf(const Context& context) {
-  const bool large = context.keyspace != nullptr && KindOf(context.keyspace->promise) == kKv &&
-                     HasFeature(context.map->active_version, Feature::kStagedTxns);
+  const bool large = context.keyspace != nullptr && KindOf(context.keyspace->promise) == kKv;
   return large ? Limits{kLargeCommandsMax, kLargeBytesMax} : Limits{};
 }
 
@@ -147,7 +145,7 @@ std::string EncodeVersion(const Objects::Version& version) {
     PutVarint(out, static_cast<std::uint64_t>(part));
   }
   PutVarint(out, version.exists ? 1 : 0);
-  if (version.term != 0) PutVarint(out, version.term);  // version 9 ignores it
+  if (version.term != 0) PutVarint(out, version.term);
   return out;
 }
 

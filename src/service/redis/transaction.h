@@ -15,7 +15,7 @@ class Transaction {
  public:
   static constexpr std::size_t kCommandsMax = 10'000;
   static constexpr std::size_t kBytesMax = 1536u << 10;
-  // On raft, from version 10 on.
+  // In Raft and primary keyspaces.
   static constexpr std::size_t kLargeCommandsMax = 2'000'000;
   static constexpr std::size_t kLargeBytesMax = 128u << 20;
   static constexpr std::size_t kWatchedMax = 1000;

@@ -73,8 +73,8 @@ TEST_P(ModelTransactions, ErrorsAreRediss) {
   EXPECT_EQ(Do("EXEC"), "[]");
 }
 
-// As many commands as may be queued may all add to one key.
-TEST_F(OrderedTransactions, AsLargeAsTheirQueue) {
+// Many queued commands may all add to one key.
+TEST_F(OrderedTransactions, MayAllAddToOneKey) {
   EXPECT_EQ(Do("MULTI"), "OK");
   for (int i = 0; i < 10'000; ++i) ASSERT_EQ(Do("XADD s * item " + std::to_string(i)), "QUEUED");
   EXPECT_TRUE(Do("EXEC").starts_with("[\""));
@@ -396,7 +396,8 @@ TEST_F(OrderedTransactions, MayBeLong) {
 TEST_F(OrderedTransactions, AreBounded) {
   EXPECT_EQ(Do("MULTI"), "OK");
   const std::string large(1u << 20, 'x');
-  EXPECT_EQ(Raw(*self, {"SET", "k", large}), "+QUEUED\r\n");
+  for (std::size_t i = 1; i < Transaction::kLargeBytesMax / large.size(); ++i)
+    ASSERT_EQ(Raw(*self, {"SET", "k", large}), "+QUEUED\r\n");
   EXPECT_EQ(Raw(*self, {"SET", "k", large}).substr(0, 27), "-ERR a transaction may have");
   EXPECT_EQ(Do("EXEC"), "-EXECABORT Transaction discarded because of previous errors.");
   OwnedWords words = {"WATCH"};
@@ -440,7 +441,6 @@ TEST_F(OrderedTransactions, ArePassedOn) {
 // across a change of term: neither to WATCH, nor to a command that is on its way to the log.
 TEST_F(OrderedTransactions, WatchesEndWithThePrimary) {
   auto primary = std::make_shared<placement::ClusterMap>(*map);
-  primary->active_version = 10;
   primary->keyspaces["main"].promise.replication = keyspace::Replication::kPrimary;
   map = primary;
   self = Connect();

@@ -93,7 +93,7 @@ runtime::Task<std::string> RaftJobs::Listen(std::string key, Listens listens, In
       co_return out;
     }
     // The Redis model also wakes watchers for other keys, but it remembers deletions.
-    if (reports_missed && looked_at && !listens.ends && object.type == ObjectType::kNone &&
+    if (looked_at && !listens.ends && object.type == ObjectType::kNone &&
         (!objects.redis_model() || objects.kv().LastChange(header) > *looked_at)) {
       reply.Bulk(EncodeHeld({ObjectType::kNone, 0, listens.since}));
       co_return out;

@@ -5,7 +5,6 @@
 #include <utility>
 
 #include "base/coding.h"
-#include "base/feature.h"
 #include "keyspace/placement_rules.h"
 #include "keyspace/traits.h"
 #include "model/redis/reply/text.h"
@@ -20,7 +19,7 @@ namespace {
 
 constexpr std::uint64_t kVersion = 1;
 constexpr std::uint64_t kSessionVersion = 2;  // a session follows
-constexpr std::uint64_t kBoundedVersion = 3;  // a staleness bound follows; from format version 11
+constexpr std::uint64_t kBoundedVersion = 3;  // a staleness bound follows
 constexpr std::string_view kNoTouchSuffix = "T";  // ends a command of any of these versions
 constexpr Duration kWholeShardPatience = 1s;
 
@@ -52,7 +51,6 @@ bool IsSendTime(std::uint64_t number, const OwnedWords& words) {
 std::uint32_t ForwardedBoundOf(const Context& context) {
   if (context.session == nullptr || !context.session->read || MayChange(*context.command) ||
       (context.command->flags & kRead) == 0 ||
-      !HasFeature(context.map->active_version, Feature::kPlacement) ||
       keyspace::IsDefault(context.keyspace->promise.placement)) {
     return 0;
   }
@@ -70,8 +68,7 @@ ForwardedCommand CommandOf(const Context& context, OwnedWords words) {
           .words = std::move(words),
           .session = {},
           .bounded_ms = ForwardedBoundOf(context),
-          .no_touch =
-              context.no_touch && HasFeature(context.map->active_version, Feature::kRedisNoTouch)};
+          .no_touch = context.no_touch};
 }
 
 /// `command` outlives it.
@@ -212,13 +209,7 @@ runtime::Task<Result<std::string>> Forwarder::ServePeer(NodeId from, std::string
   runtime::Reservation request(*memory.account);
   if (!request.TryGrow(kRequestCopies * body.size())) co_return request.Refuse();
   if (!memory.account->large()) request.Resize(0);  // it may be a long poll
-  Result<std::string> reply = co_await Serve(from, std::move(body), deadline, memory);
-  if (!reply || reply->size() <= node::kWholeReplyBytesMax ||
-      HasFeature(router_.directory().map()->active_version, Feature::kReplyParts))
-    co_return reply;
-  co_return FailUnknown(ErrorCode::kTooLarge, "the reply from another node is larger than " +
-                                                  std::to_string(node::kWholeReplyBytesMax) +
-                                                  " bytes");
+  co_return co_await Serve(from, std::move(body), deadline, memory);
 }
 
 runtime::Task<std::string> Forwarder::RunWhereServed(Context context, OwnedWords words,

@@ -32,7 +32,7 @@ struct ForwardedCommand {
   std::optional<clock::VersionVector> session;
   /// Of a read of a log, without a session: how stale it may be; 0: it is linearizable.
   std::uint32_t bounded_ms = 0;
-  bool no_touch = false;  ///< needs Feature::kRedisNoTouch
+  bool no_touch = false;  ///< CLIENT NO-TOUCH
 };
 std::string Encode(const ForwardedCommand& command);
 /// Error kMalformed. Total on any input; makes nothing larger than the input.

@@ -15,8 +15,6 @@ namespace {
 
 /// Returns nullopt after writing an error.
 std::optional<Array> FindArray(const Call& call) {
-  const bool writes = (call.command.flags & kWrite) != 0;
-  if (writes && !call.MayStoreRedis8("an array")) return std::nullopt;
   if (!call.Accepts(call.view.Find(call[1]), ObjectType::kArray)) return std::nullopt;
   return Array(call.objects(), call[1]);
 }

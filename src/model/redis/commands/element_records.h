@@ -22,7 +22,7 @@ class PackChunks;
 /// must write the key's header or key record. Valid while `object` is.
 class ElementRecords {
  public:
-  /// Requires: `object` has an identity. `may_chunk`: every node can read long elements.
+  /// Requires: `object` has an identity. `may_chunk`: long elements are stored in chunks.
   /// `creates`: the type that a missing key is about to get.
   ElementRecords(KvTransaction& kv, View::Object& object, bool may_chunk,
                  ObjectType creates = ObjectType::kNone)

@@ -200,7 +200,7 @@ View::Object& Objects::FindIdentified(std::string_view key) {
   object.unstored = HasKeyRecord(key);
   object.identity = object.unstored ? NewIdentity(key) : Identity::OfName(key);
   // During a conversion, COPY and RENAME may move a collection's records to the shared layout.
-  if (packs && layout().complete) object.packing = Packing::kInline;
+  if (pack_new_collections && layout().complete) object.packing = Packing::kInline;
   return object;
 }
 

@@ -30,7 +30,7 @@ namespace coterie::redis::ordered {
 inline constexpr std::size_t kTransactionOperationsMax = 10'000;  ///< puts and deletions
 inline constexpr std::size_t kTransactionComparesMax = 30'000;    ///< guards
 inline constexpr std::size_t kTransactionBytesMax = 1536u << 10;
-/// From version 10 on, a transaction over those limits runs as a large one (large_jobs.cc).
+/// A transaction over those limits runs as a large one (large_jobs.cc).
 inline constexpr std::size_t kLargeOperationsMax = 4'200'000;
 /// A record must fit in one log entry, also beside a block of a backup that is restored.
 inline constexpr std::size_t kLargeRecordBytesMax = 2u << 20;
@@ -54,7 +54,7 @@ class KvTransaction {
   explicit KvTransaction(const Records& records) : records_(records) {}
   KvTransaction(const KvTransaction&) = delete;
 
-  /// Whether it may be a kv::Minitransaction: all nodes know them.
+  /// Whether it may be a kv::Minitransaction.
   bool may_be_mini = false;
   /// Revisions that went with a leader come again with the next one, for other changes: that it is
   /// the same one says nothing, and every comparison is made.
@@ -62,7 +62,7 @@ class KvTransaction {
   /// One that guards ranges holds only if nothing at all has changed: worth one try.
   bool hopeful = false;
   bool may_clear = false;  ///< see kv::MayClear
-  bool may_patch = false;  ///< all nodes know kv::Patch
+  bool may_patch = false;  ///< see kv::Patch
   /// Of the encoded command.
   kv::CommandOptions options;
   /// Whether any call may throw OverBudget. Set while commands run, by who catches it.

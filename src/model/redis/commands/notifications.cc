@@ -258,10 +258,6 @@ std::string ToText(EventClasses classes) {
   return ToExactText(classes);
 }
 
-bool HasClassesOfRedis8(EventClasses classes) {
-  return ToExactText(classes).find_first_of("aocSTIV") != std::string::npos;
-}
-
 bool NotifiesFields(EventClasses classes) { return (classes & kByField) != 0; }
 
 void Notify(View& view, char event_class, std::string_view event, std::string_view key,

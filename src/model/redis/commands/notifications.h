@@ -25,8 +25,6 @@ std::optional<EventClasses> ParseEventClasses(std::string_view text);
 std::string ToText(EventClasses classes);
 /// The same with the classes that Redis leaves out beside "A", so that it can be parsed again.
 std::string ToExactText(EventClasses classes);
-/// Whether a node without Feature::kRedis8 would not understand ToExactText.
-bool HasClassesOfRedis8(EventClasses classes);
 /// Whether notifications name the fields of hashes.
 bool NotifiesFields(EventClasses classes);
 

@@ -168,7 +168,7 @@ void Objects::Erase(std::string_view key, const Object& object) {
   deferred_removal = deferred_removal || defer;
 }
 
-// Also where removals are not deferred: another node may know of a newer active version.
+// Also where removals are not deferred: an earlier transaction may have deferred one.
 void Objects::EraseGarbage(std::string_view key) {
   const std::string record = GarbageRecord(key);
   if (!kv_.on_store() || !kv_.Get(record)) return;
@@ -190,7 +190,7 @@ void Objects::PutString(std::string_view key, std::string value, std::uint64_t e
   Touch(key, object);
   ForgetString(key);
   if (HasKeyRecord(key)) return PutStringRecord(key, object, std::move(value), expires_at_ms);
-  const bool chunked = chunks_strings && value.size() > kTransactionBytesMax;
+  const bool chunked = chunks_values && value.size() > kTransactionBytesMax;
   const bool same_layout = object.type == ObjectType::kString && object.chunked() == chunked;
   if (object.type != ObjectType::kNone && !same_layout) Erase(key, object);
   if (chunked) return PutSharedChunks(key, object, value, expires_at_ms);
@@ -242,7 +242,7 @@ void Objects::WriteHeader(std::string_view key, const Object& object) {
 }
 
 ElementRecords Objects::RecordsOf(std::string_view key, ObjectType creates) {
-  return {kv_, FindIdentified(key), chunks_elements || HasKeyRecord(key), creates};
+  return {kv_, FindIdentified(key), chunks_values || HasKeyRecord(key), creates};
 }
 
 std::optional<std::string> Objects::Get(std::string_view key, std::string_view element) {

@@ -22,6 +22,10 @@ namespace coterie::redis::ordered {
 class Prewriter;
 struct JobAccesses;
 
+/// Tests clear it to create collections with a record for each element. Format version 11 stored
+/// all collections so, and they keep that form.
+inline bool pack_new_collections = true;
+
 /// Without its identity and its expiry. A header that cannot be read gives a foreign object.
 View::Object ObjectOfHeader(std::string_view encoded);
 Header HeaderOf(const View::Object& object);
@@ -204,9 +208,6 @@ class Objects final : public View {
   std::uint64_t term = 0;
   /// The term in which this node leads; 0: it does not.
   Term leading_term;
-
-  /// Feature::kRedisPacking is active, so new collections are packed.
-  bool packs = false;
 
   /// Whether the elements of a large collection that is deleted are left to CollectGarbage.
   bool defers_removal = false;

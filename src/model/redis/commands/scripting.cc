@@ -94,10 +94,9 @@ std::string_view Caller::Refuses(const Command* row, Words words) const {
   if ((row->flags & kNoScript) != 0) return kNoScriptWithin;
   if (reads_only_ && (MayChange(*row) || row->id == CommandId::kPublish))
     return "ERR Write commands are not allowed from read-only scripts.";
-  const auto& flushes_others = view_.scripting()->flushes_others;
-  if (row->id == CommandId::kFlushall && flushes_others && flushes_others(view_.database()))
-    return "ERR FLUSHALL of several databases is not allowed from script";
-  return "";
+  const auto& flush_refusal = view_.scripting()->flush_refusal;
+  const bool flushes = row->id == CommandId::kFlushdb || row->id == CommandId::kFlushall;
+  return flushes && flush_refusal ? flush_refusal(view_.keyspace_name, row->id) : "";
 }
 
 bool Caller::Call(Words words, int protocol, std::string& out) {

@@ -40,8 +40,8 @@ struct Scripting {
   runtime::World& world;
   const Publishing publishing;
   scripts::Interpreter interpreter;
-  /// Whether FLUSHALL in this database must empty others too. Empty: never.
-  std::function<bool(std::int64_t database)> flushes_others;
+  /// The error, a static text, of a script's FLUSHDB or FLUSHALL; "": it may run. Empty: all may.
+  std::function<std::string_view(std::string_view keyspace, CommandId)> flush_refusal;
 
  private:
   std::int64_t last_date_ = 0;

@@ -83,7 +83,7 @@ rdb::Stream StreamIn(Objects& objects, std::string_view key) {
   for (const auto& name : StreamGroup::NamesOf(objects, key)) {
     out.groups.push_back(GroupIn(objects, key, name));
   }
-  if (objects.entry_hashes) ReplaceLegacyIds(out);
+  ReplaceLegacyIds(out);
   return out;
 }
 
@@ -204,8 +204,6 @@ void Restore(const Call& call) {
   if (!payload) return call.reply.Error("ERR DUMP payload version or checksum are wrong");
   const auto value = rdb::Decode(*payload, dialect);
   if (!value) return call.reply.Error("ERR Bad data format");
-  const bool newer = value->type == rdb::Value::Type::kArray || value->stream.NeedsRedis8();
-  if (newer && !call.MayStoreRedis8("a value of Redis 8")) return;
   call.reply.Ok();
   call.view.Remove(call[1]);
   const bool relative = *ttl != 0 && !options->absolute;

@@ -33,14 +33,11 @@ struct SettingChange {
   std::optional<std::string> stored;  ///< nullopt: the default, which has no record
 };
 
-SettingChange ChangeEvents(std::string_view value, bool redis8) {
+SettingChange ChangeEvents(std::string_view value) {
   const auto classes = ParseEventClasses(value);
   if (!classes)
     return {"Invalid event class character. Use 'Ag$lshzxeKEtdnocaSTIV'.", std::nullopt};
   if (*classes == 0) return {};
-  if (!redis8 && HasClassesOfRedis8(*classes)) {
-    return {"the classes 'ocaSTIV' need format version 11; upgrade all nodes first", std::nullopt};
-  }
   return {"", ToExactText(*classes)};
 }
 
@@ -51,8 +48,8 @@ SettingChange ChangeScriptCpuLimit(std::string_view value) {
           std::nullopt};
 }
 
-SettingChange ChangeSetting(const std::string& name, std::string_view value, bool redis8) {
-  if (name == kEventsSetting) return ChangeEvents(value, redis8);
+SettingChange ChangeSetting(const std::string& name, std::string_view value) {
+  if (name == kEventsSetting) return ChangeEvents(value);
   if (name == kScriptCpuSetting) return ChangeScriptCpuLimit(value);
   CacheSettings settings;
   SettingChange change{settings.Set(name, value), settings.Get(name)};
@@ -73,7 +70,7 @@ void SetSettings(const Call& call) {
   std::map<std::string, std::optional<std::string>> records;
   for (std::size_t i = 2; i < call.size(); i += 2) {
     const std::string name = ToLower(call[i]);
-    SettingChange change = ChangeSetting(name, call[i + 1], call.view.redis8);
+    SettingChange change = ChangeSetting(name, call[i + 1]);
     const bool first = records.emplace(SettingRecord(name), std::move(change.stored)).second;
     if (first && change.refusal.empty()) continue;
     return call.reply.Error(

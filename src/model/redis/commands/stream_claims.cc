@@ -84,7 +84,6 @@ std::optional<NackRequest> ParseNack(const Call& call) {
 }
 
 void XNack(const Call& call) {
-  if (!call.MayStoreRedis8("XNACK")) return;
   auto group = FindGroup(call);
   if (!group) return;
   const bool silent = IsWord(call[3], "silent"), fatal = IsWord(call[3], "fatal");

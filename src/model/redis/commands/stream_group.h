@@ -83,7 +83,6 @@ class StreamGroup {
   /// Nobody has it any more. False: nobody had.
   bool Release(StreamId id);
 
-  // These two require Feature::kRedis8.
   /// Makes an entry pending without a consumer, behind the others of that kind.
   void Disown(StreamId id, std::uint64_t times);
   /// Up to `max` pending entries that `exists` accepts and that were delivered by `until_ms`, the

@@ -243,7 +243,6 @@ namespace {
 
 /// Whether words[1] holds a stream whose producers may be changed; writes the error if not.
 bool MayChangeProducers(const Call& call) {
-  if (!call.MayStoreRedis8(ToUpper(call.command.name))) return false;
   const View::Object& object = call.view.Find(call[1]);
   if (object.type != ObjectType::kNone) return IsStream(call, object);
   call.reply.Error("ERR no such key");

@@ -13,7 +13,6 @@ namespace coterie::redis::ordered {
 /// What XADD IDMP remembers of a stream's producers to detect their retries: for each, a queue of
 /// its latest idempotent IDs. Every change writes the summary record and every use reads it, so one
 /// guard covers the rest. Expired IDs are ignored at once and erased by later additions.
-/// Changes require Feature::kRedis8.
 class StreamProducers {
  public:
   using Summary = rdb::Stream::Idempotence::Summary;
@@ -70,7 +69,7 @@ class StreamProducers {
 
 /// The idempotent ID of IDMPAUTO: Redis's hash of the pairs of fields and values, in any order.
 std::string IdempotentIdOf(Words fields);
-/// The ID that the same entry gets until Feature::kRedisEntryHashes is active.
+/// The ID that the same entry has if it was stored in format version 11.
 std::string LegacyIdempotentIdOf(Words fields);
 
 }  // namespace coterie::redis::ordered

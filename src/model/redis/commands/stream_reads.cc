@@ -75,7 +75,7 @@ bool ParseGroupOption(const Call& call, std::size_t& i, Request& request) {
     return true;
   }
   request.claim_ms = ParseInteger(call[++i]);
-  if (request.claim_ms >= 0) return call.MayStoreRedis8("XREADGROUP CLAIM");
+  if (request.claim_ms >= 0) return true;
   call.reply.Error(request.claim_ms ? "ERR min-idle-time must be a positive integer"
                                     : "ERR min-idle-time is not an integer or out of range");
   return false;

@@ -87,7 +87,7 @@ bool ParseProducer(const Call& call, std::size_t& i, Request& request) {
   } else if (!automatic && request.idempotent_id.empty()) {
     error = "IDMP requires a non-empty idempotent ID";
   }
-  if (error.empty()) return call.MayStoreRedis8("XADD IDMP");
+  if (error.empty()) return true;
   call.reply.Error("ERR syntax error, " + error);
   return false;
 }
@@ -226,16 +226,13 @@ void XAdd(const Call& call) {
   if (!request->make && object.type == ObjectType::kNone) return call.reply.Null();
   const Words fields = call.words.subspan(request->fields);
   std::string idempotent_id(request->idempotent_id);
-  // The stream may know the entry by the other hash, after an import or an upgrade.
-  auto* hash = IdempotentIdOf;
-  auto* other_hash = LegacyIdempotentIdOf;
-  if (!call.view.entry_hashes) std::swap(hash, other_hash);
-  if (!request->producer.empty() && idempotent_id.empty()) idempotent_id = hash(fields);
+  if (!request->producer.empty() && idempotent_id.empty()) idempotent_id = IdempotentIdOf(fields);
   if (!request->producer.empty() && object.type == ObjectType::kStream) {
     StreamProducers producers(call.objects(), call[1]);
     auto earlier = producers.Find(request->producer, idempotent_id);
+    // An entry of format version 11 has another hash.
     if (!earlier && request->idempotent_id.empty())
-      earlier = producers.Find(request->producer, other_hash(fields));
+      earlier = producers.Find(request->producer, LegacyIdempotentIdOf(fields));
     if (earlier) {
       producers.CountDuplicate();
       return call.reply.Bulk(ToText(*earlier));

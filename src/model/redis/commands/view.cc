@@ -2,8 +2,6 @@
 
 #include <fmt/format.h>
 
-#include "model/redis/words/redis8.h"
-
 namespace coterie::redis::ordered {
 
 namespace {
@@ -25,11 +23,6 @@ bool Call::IsOurs(const View::Object& object) const {
   if (object.type != ObjectType::kForeign) return true;
   RefuseForeign(object, reply);
   return false;
-}
-
-bool Call::MayStoreRedis8(std::string_view what) const {
-  if (!view.redis8) reply.Error(NeedsRedis8(what));
-  return view.redis8;
 }
 
 namespace {

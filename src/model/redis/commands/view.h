@@ -136,11 +136,9 @@ class View : public KeyView {
   std::uint64_t script_steps = 0;  ///< that scripts have taken
   bool script_read = false;        ///< a script has called a read-only command
   SlicedRun* sliced = nullptr;     ///< of a large transaction: where its scripts run
-  /// Whether a string that is too long for one record is stored in chunks.
-  bool chunks_strings = false;
-  bool chunks_elements = false;  ///< Feature::kRedisLongElements is active
-  bool redis8 = false;           ///< Feature::kRedis8 is active
-  bool entry_hashes = false;     ///< Feature::kRedisEntryHashes is active
+  /// Whether a string or an element that is too long for one record is stored in chunks.
+  bool chunks_values = false;
+  std::string_view keyspace_name;  ///< of a Raft or primary keyspace; outlives the view
   placement::SlotRange slots;    ///< of the shard: scripts may use no other keys
   std::size_t string_bytes_max() const;
 
@@ -179,8 +177,6 @@ struct Call : KeyCall {
   }
   /// Whether Redis commands made `object`; answers the error if not.
   bool IsOurs(const View::Object& object) const;
-  /// Whether every node can read what `what` stores (Feature::kRedis8); writes the error if not.
-  bool MayStoreRedis8(std::string_view what) const;
 };
 
 /// Writes exactly one reply; changes nothing if that is an error. But a script keeps what it

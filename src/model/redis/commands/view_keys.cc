@@ -48,7 +48,7 @@ Result<std::int64_t> Plus(std::optional<std::string_view> text, std::int64_t amo
 }  // namespace
 
 std::size_t View::string_bytes_max() const {
-  return chunks_strings ? kLongStringBytesMax : kTransactionBytesMax;
+  return chunks_values ? kLongStringBytesMax : kTransactionBytesMax;
 }
 
 std::optional<std::string_view> View::StringOf(std::string_view key) {

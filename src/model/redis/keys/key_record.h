@@ -66,7 +66,7 @@ std::string OwnedPrefix(char section, const Identity& owner, std::size_t more = 
 /// The length of that prefix.
 std::size_t OwnedPrefixBytes(const Identity& owner);
 
-/// Where the elements of a collection are. Packs (`pack.h`) need Feature::kRedisPacking.
+/// Where the elements of a collection are. `pack.h` describes packs.
 enum class Packing : std::uint8_t {
   kNone,    ///< each in a record of its own
   kInline,  ///< in one pack, in the key record

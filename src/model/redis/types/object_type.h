@@ -15,7 +15,7 @@ enum class ObjectType : std::uint8_t {
   kSortedSet = 4,
   kList = 5,
   kStream = 6,
-  kArray = 7,      ///< needs Feature::kRedis8
+  kArray = 7,
   kForeign = 255,  ///< something that is not ours is where a header belongs
 };
 /// "none", "string", "hash", "set", "zset", "list", "stream", "array", "foreign".

@@ -28,7 +28,6 @@ enum CommandFlags : std::uint32_t {
   kNoScript = 128,
   kMovable = 256,      ///< "movablekeys": the keys' places depend on an argument
   kSubscribed = 4096,  ///< allowed to a RESP2 connection that has subscriptions
-  kSince8 = 8192,      ///< unknown to nodes without Feature::kRedis8
 };
 
 // Who serves a command.

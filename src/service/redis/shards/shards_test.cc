@@ -11,7 +11,6 @@
 #include <string>
 #include <vector>
 
-#include "base/feature.h"
 #include "model/kv/redis_model.h"
 #include "model/redis/types/gather.h"
 #include "placement/hash_slot.h"
@@ -33,7 +32,6 @@ class ShardedDatabase : public OrderedTest {
 
   ShardedDatabase() {
     auto next = std::make_shared<placement::ClusterMap>(*map);
-    next->active_version = MinVersionOf(Feature::kRedisModel);
     placement::Keyspace& keyspace = next->keyspaces["sharded"];
     keyspace.promise.name = "sharded";
     keyspace.promise.partition = keyspace::Partition::kBySlot;

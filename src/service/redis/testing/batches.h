@@ -27,7 +27,6 @@ class OrderedBatches : public OrderedTest {
   /// The keyspace is one whose leaders are appointed, for who connects from now on.
   void AppointLeaders() {
     auto next = std::make_shared<placement::ClusterMap>(*map);
-    next->active_version = 9;
     next->keyspaces["main"].promise.replication = keyspace::Replication::kPrimary;
     map = std::move(next);
   }

@@ -15,7 +15,6 @@
 #include <utility>
 #include <vector>
 
-#include "base/feature.h"
 #include "door/common/testing/fake_node.h"
 #include "door/common/testing/fake_world.h"
 #include "model/kv/redis_model.h"
@@ -131,15 +130,16 @@ class ReplyText {
   }
 };
 
-/// How the keyspace `main` stores its keys. kRedis is the model of version 11, and kPacked of 12.
+/// How the keyspace `main` stores its keys. kRedis and kConverting pack no collections.
 enum class KeyModel : std::uint8_t { kShared, kRedis, kConverting, kPacked };
 
 /// Ordered commands on a raft keyspace `main` and a paxos keyspace `slots`.
 class OrderedTest : public testing::Test {
  protected:
+  ~OrderedTest() override { ordered::pack_new_collections = true; }
+
   static placement::ClusterMapPtr TwoKeyspaces() {
     auto made = std::make_shared<placement::ClusterMap>();
-    made->active_version = 7;
     made->keyspaces["main"].promise.name = "main";
     auto& slots = made->keyspaces["slots"].promise;
     slots.name = "slots";
@@ -164,18 +164,11 @@ class OrderedTest : public testing::Test {
     return client;
   }
 
-  void UseVersion(std::uint32_t version) {
-    auto next = std::make_shared<placement::ClusterMap>(*map);
-    next->active_version = version;
-    map = std::move(next);
-    self = Connect();
-  }
   /// Gives `main` the Redis model. Keys that it has keep the shared layout until they are
   /// converted. With kConverting so do new ones, and Raw converts one before every `period`-th
   /// command.
   void UseModel(KeyModel model, int period = 5) {
-    UseVersion(
-        MinVersionOf(model == KeyModel::kPacked ? Feature::kRedisPacking : Feature::kRedisModel));
+    ordered::pack_new_collections = model == KeyModel::kPacked;
     node.Apply(kv::EncodeSwitchToRedisModel());
     ASSERT_TRUE(kv::HasRedisModel(node.store()));
     if (model == KeyModel::kPacked) kv::UseResidentFormat(node.store());

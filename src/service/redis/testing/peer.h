@@ -228,7 +228,6 @@ enum class On : std::uint8_t { kRaft, kRanges, kRedisModel, kConverting };
 class OrderedPeer : public RangeCommandsTest, public testing::WithParamInterface<On> {
  protected:
   void SetUp() override {
-    if (HasRedis8()) UseRedis8();
     if (GetParam() == On::kRedisModel) UseModel(KeyModel::kPacked);
     if (GetParam() == On::kConverting) UseModel(KeyModel::kConverting, 60);
     self = ConnectHere();

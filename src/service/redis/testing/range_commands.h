@@ -15,18 +15,10 @@ class RangeCommandsTest : public OrderedTest {
  protected:
   static placement::ClusterMapPtr WithRanges() {
     auto made = std::make_shared<placement::ClusterMap>();
-    made->active_version = 7;
     auto& wide = made->keyspaces["wide"].promise;
     wide.name = "wide";
     wide.partition = keyspace::Partition::kRange;
     return made;
-  }
-  /// Activates Feature::kRedis8 for new connections of both maps.
-  void UseRedis8() {
-    UseVersion(MinVersionOf(Feature::kRedis8));
-    auto next = std::make_shared<placement::ClusterMap>(*range_map);
-    next->active_version = map->active_version;
-    range_map = std::move(next);
   }
   std::unique_ptr<Client> ConnectToRanges(int protocol = 2) {
     auto client = Connect("main", protocol);
