@@ -22,9 +22,9 @@ constexpr std::size_t kAclCreationsMax = 10'000;
 
 AdminOutcome CheckAclRequest(const Call& call, std::size_t items = 0, std::size_t items_max = 0) {
   const KafkaDoorOptions& options = call.door.options;
-  if (options.access == nullptr || !options.access->on() || !options.has_administration()) {
+  if (options.access == nullptr || !options.access->on()) {
     return {KafkaError::kSecurityDisabled,
-            "No Authorizer is configured. ACLs need cluster version 11 and `coterie auth enable`."};
+            "No Authorizer is configured. ACLs need `coterie auth enable`."};
   }
   if (items > items_max)
     return {KafkaError::kInvalidRequest,

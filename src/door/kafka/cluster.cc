@@ -34,12 +34,7 @@ Task<ApiVersionsResponse> Handle(Call* call, ApiVersionsRequest request) {
   ApiVersionsResponse response;
   call->client.librdkafka =
       LibrdkafkaOf(request.client_software_name, request.client_software_version);
-  const KafkaDoorOptions& options = call->door.options;
-  const bool shares_out = options.all_share_out();
-  const bool shares_records = options.all_share_records();
   for (const ApiInfo& api : kApis) {
-    if (Api(api.key) == Api::kConsumerGroupHeartbeat && !shares_out) continue;
-    if (Api(api.key) == Api::kShareGroupHeartbeat && !shares_records) continue;
     // librdkafka takes a node without version 0 of Produce for one that knows no compression
     // (KAFKA-18659). It never asks in that version.
     const bool produces = Api(api.key) == Api::kProduce;

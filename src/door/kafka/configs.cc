@@ -137,7 +137,7 @@ Task<DescribeConfigsResponse> Handle(Call* call, DescribeConfigsRequest request)
       if (!IsWanted(resource, setting.name)) continue;
       const auto set = stream->settings.find(std::string(setting.name));
       const bool is_set = set != stream->settings.end();
-      if (!is_set && !ListsDefaultOf(setting, call->door.options.active_version())) continue;
+      if (!is_set && setting.unlisted) continue;
       answer.configs.push_back(Show(request, setting,
                                     is_set ? set->second : std::string(setting.value),
                                     is_set ? kSetForTopic : kDefault));
@@ -153,21 +153,16 @@ Task<Status> AlterGroup(Call* call, std::string name, streams::Settings settings
   const KafkaError refused = call->CheckGroup(name);
   if (refused == KafkaError::kInvalidGroupId)
     co_return Fail(ErrorCode::kUnimplemented, "The group ID is not valid.");
-  const bool may_store = refused == KafkaError::kNone && call->door.options.has_administration();
-  if (StartsAtLatest(settings) && !call->door.options.can_start_at_end())
-    co_return Fail(ErrorCode::kInvalidArgument, "The value latest needs cluster version 12.");
-  if (refused != KafkaError::kNone && call->door.options.can_start_at_end()) {
+  const bool may_store = refused == KafkaError::kNone;
+  if (!may_store) {
     COT_CO_ASSIGN(const auto stored, co_await call->door.group_settings.Read(name, call->Until()));
     if (StartsAtLatest(settings) || StartsAtLatest(stored))
       co_return Fail(ErrorCode::kPermissionDenied);
   }
-  // The other words change nothing, so any client may set them at any version.
+  // The other settings change nothing, so any client may set them.
   for (const GroupSettingInfo& known : AllGroupSettings()) {
-    const auto set = settings.find(std::string(known.info.name));
-    if (may_store || known.max == 0 || set == settings.end()) continue;
-    if (refused != KafkaError::kNone) co_return Fail(ErrorCode::kPermissionDenied);
-    if (!set->second.empty())
-      co_return Fail(ErrorCode::kInvalidArgument, "This setting needs cluster version 11.");
+    if (!may_store && known.max != 0 && settings.contains(std::string(known.info.name)))
+      co_return Fail(ErrorCode::kPermissionDenied);
   }
   co_return co_await call->door.group_settings.Change(std::move(name), std::move(settings),
                                                       validate_only || !may_store, call->Until());
@@ -197,7 +192,6 @@ Task<Status> Alter(Call* call, std::int8_t type, std::string name,
   streams::Settings merged = settings;
   merged.merge(streams::Settings(stream->settings));
   COT_CO_TRY(streams::CheckSettings(merged));
-  COT_CO_TRY(streams::CheckSettingsVersion(settings, call->door.options.active_version()));
   const std::string letters = streams::QueueLimitsOf(settings).dead_letters;
   if (!letters.empty() && !call->May(acl::kWriteTopic, letters))
     co_return Fail(ErrorCode::kPermissionDenied);

@@ -43,8 +43,7 @@ class GroupSettings {
   /// As Cached, but it never guesses: a row that was not read before must be read by `deadline`.
   /// Errors: those of Read.
   runtime::Task<Result<streams::Settings>> CachedOrRead(std::string group, Instant deadline);
-  /// A value of "" restores the default. Requires Feature::kKafkaAdministration, unless it only
-  /// validates. Errors: kInvalidArgument, and those of Read.
+  /// A value of "" restores the default. Errors: kInvalidArgument, and those of Read.
   runtime::Task<Status> Change(std::string group, streams::Settings changes, bool validate_only,
                                Instant deadline);
 

@@ -5,7 +5,6 @@
 #include <algorithm>
 #include <utility>
 
-#include "base/feature.h"
 #include "door/common/host.h"
 #include "door/kafka/changes.h"
 #include "door/kafka/connection.h"
@@ -122,22 +121,6 @@ KafkaDoorOptions OnReactor(KafkaDoorOptions options, const node::Directory& dire
                            const node::Peers& peers, node::Streams& streams) {
   options.brokers = [&directory, &peers] {
     return BrokersOf(*directory.map(), peers, directory.self());
-  };
-  options.all_share_out = [&directory] {
-    return HasFeature(directory.map()->active_version, Feature::kKafkaConsumerProtocol);
-  };
-  options.all_share_records = [&directory] {
-    return HasFeature(directory.map()->active_version, Feature::kKafkaShareGroups);
-  };
-  options.has_administration = [&directory] {
-    return HasFeature(directory.map()->active_version, Feature::kKafkaAdministration);
-  };
-  options.active_version = [&directory] { return directory.map()->active_version; };
-  options.can_start_at_end = [&directory] {
-    return HasFeature(directory.map()->active_version, Feature::kQueuesStartAtEnd);
-  };
-  options.sequences_offsets = [&directory] {
-    return HasFeature(directory.map()->active_version, Feature::kStreamCleanup);
   };
   options.catalog_identity = [&directory]() -> std::uint64_t {
     const placement::ClusterMapPtr map = directory.map();

@@ -68,18 +68,6 @@ struct KafkaDoorOptions {
   std::string cluster_id;
   std::string data_dir;                   ///< where the node has all that it has
   node::AccessControl* access = nullptr;  ///< who a client is; null: there are no users
-  /// Whether every node goes on with groups of KIP-848; before, clients are not told of them.
-  std::function<bool()> all_share_out = [] { return true; };
-  /// The same of share groups.
-  std::function<bool()> all_share_records = [] { return true; };
-  /// Whether every node knows ACLs, quotas, replica assignments and the settings of groups.
-  std::function<bool()> has_administration = [] { return true; };
-  /// Whether every node can start a share group at the end of a partition.
-  std::function<bool()> can_start_at_end = [] { return false; };
-  /// Whether every node orders pending and committed offsets by their sequences.
-  std::function<bool()> sequences_offsets = [] { return true; };
-  /// The cluster's format version, which decides the settings that topics have.
-  std::function<std::uint32_t()> active_version = [] { return UINT32_MAX; };
   /// Changes when the keyspace that counts producer IDs is created again or replaced.
   std::function<std::uint64_t()> catalog_identity = [] { return std::uint64_t{0}; };
   KafkaDoorLimits limits;

@@ -139,8 +139,6 @@ Task<AlterClientQuotasResponse> Handle(Call* call, AlterClientQuotasRequest requ
     if (!request.validate_only) users.quotas = std::move(quotas);
   };
   AdminOutcome whole = CheckAdministrator(*call);
-  if (whole.ok() && !call->door.options.has_administration())
-    whole = {KafkaError::kUnsupportedVersion, "Quotas need cluster version 11."};
   if (whole.ok() && outcomes.size() > kQuotasMax)
     whole = InvalidQuota("The request has too many entries.");
   if (whole.ok()) whole = co_await ChangeUsers(call, edit);

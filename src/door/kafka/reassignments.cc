@@ -36,8 +36,8 @@ BrokerIds ToBrokerIds(const std::vector<NodeId>& nodes) {
 AdminOutcome CheckReassigning(const Call& call) {
   if (!call.MayAll(access::kAdmin))
     return {KafkaError::kClusterAuthorizationFailed, "Reassignments need admin on all topics."};
-  if (call.door.options.admin == nullptr || !call.door.options.has_administration())
-    return {KafkaError::kUnsupportedVersion, "Reassignments need cluster version 11."};
+  if (call.door.options.admin == nullptr)
+    return {KafkaError::kUnsupportedVersion, "This node cannot reassign partitions."};
   return {};
 }
 

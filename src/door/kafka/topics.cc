@@ -26,11 +26,6 @@ struct Refusal {
   std::string why{};
 };
 
-Refusal RefusalOf(const Error& error) {
-  const bool too_new = error.code == ErrorCode::kUnimplemented;  // for the cluster's version
-  return {too_new ? KafkaError::kInvalidConfig : ErrorOf(error), error.message};
-}
-
 Refusal CheckNew(const Call& call, const CreateTopicsRequest::CreatableTopic& topic,
                  const node::StreamInfo& wanted) {
   if (!IsTopicName(topic.name))
@@ -52,8 +47,6 @@ Refusal CheckNew(const Call& call, const CreateTopicsRequest::CreatableTopic& to
   for (const auto& config : topic.configs) {
     if (settings) settings = CheckNotEmpty(config.name, config.value);
   }
-  if (settings)
-    settings = streams::CheckSettingsVersion(wanted.settings, call.door.options.active_version());
   if (!settings) return {KafkaError::kInvalidConfig, settings.error().message};
   const std::string letters = streams::QueueLimitsOf(wanted.settings).dead_letters;
   if (!letters.empty() && !call.May(acl::kWriteTopic, letters))
@@ -83,7 +76,7 @@ void Show(const Call& call, const node::StreamInfo& stream,
   for (const streams::SettingInfo& setting : streams::AllSettings()) {
     const auto set = stream.settings.find(std::string(setting.name));
     const bool is_set = set != stream.settings.end();
-    if (!is_set && !ListsDefaultOf(setting, call.door.options.active_version())) continue;
+    if (!is_set && setting.unlisted) continue;
     answer.configs->push_back({std::string(setting.name),
                                is_set ? set->second : std::string(setting.value),
                                /*read_only=*/false, is_set ? kSetForTopic : kDefault,
@@ -125,7 +118,7 @@ Task<CreateTopicsResponse> Handle(Call* call, CreateTopicsRequest request) {
       if (made) {
         wanted.id = made->id;  // the response repeats the settings as they were sent
       } else {
-        refusal = RefusalOf(made.error());
+        refusal = {ErrorOf(made.error()), made.error().message};
       }
     }
     answer.error_code = call->Tell(refusal.error);
@@ -196,7 +189,7 @@ Task<CreatePartitionsResponse> Handle(Call* call, CreatePartitionsRequest reques
       const Status changed = co_await call->door.streams.Change(
           {.name = std::string(topic.name), .partitions = static_cast<std::uint32_t>(topic.count)},
           deadline);
-      if (!changed) refusal = RefusalOf(changed.error());
+      if (!changed) refusal = {ErrorOf(changed.error()), changed.error().message};
     }
     auto& answer = response.results[i];
     answer.name = topic.name;

@@ -19,12 +19,6 @@ constexpr bool IsTopicName(std::string_view name) {
          name.find_first_not_of(kLegal) == name.npos;
 }
 
-/// Whether a topic lists `setting` although it is not set. Clients write back what they have read,
-/// so a setting that the cluster's version refuses is left out.
-inline bool ListsDefaultOf(const streams::SettingInfo& setting, std::uint32_t active_version) {
-  return !setting.obsolete && setting.since <= active_version;
-}
-
 /// An empty value restores a setting's default, but in Kafka an empty cleanup.policy keeps all
 /// records. Taking it for `delete` would lose them. Errors: kInvalidArgument.
 inline Status CheckNotEmpty(std::string_view name, std::optional<std::string_view> value) {

@@ -186,9 +186,8 @@ Task<TxnOffsetCommitResponse> Handle(Call* call, TxnOffsetCommitRequest request)
     }
   }
   if (all == KafkaError::kNone) {
-    all = co_await call->door.transactions.Keep(group, producer, std::move(positions),
-                                                call->door.options.sequences_offsets(),
-                                                call->Until());
+    all =
+        co_await call->door.transactions.Keep(group, producer, std::move(positions), call->Until());
   }
   for (auto& topic : response.topics) {
     for (auto& partition : topic.partitions) {

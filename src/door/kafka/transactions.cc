@@ -341,8 +341,7 @@ Task<Transactions::Answer<Transaction>> Transactions::Find(std::string id, Insta
 // ---- positions
 
 Task<KafkaError> Transactions::Keep(std::string group, Producer producer,
-                                    node::Streams::Positions positions, bool sequenced,
-                                    Instant deadline) {
+                                    node::Streams::Positions positions, Instant deadline) {
   for (auto& [partition, position] : positions) {
     const node::StreamInfo* const topic = streams_.Find(partition.stream);
     if (topic == nullptr) co_return KafkaError::kUnknownTopicOrPartition;
@@ -355,12 +354,10 @@ Task<KafkaError> Transactions::Keep(std::string group, Producer producer,
     if (!row) co_return CoordinatorErrorOf(row.error());
     auto open = DecodePositions(row->value);
     if (!open) co_return KafkaError::kCoordinatorNotAvailable;
-    if (sequenced) {
-      // An offset leaves the row only after its commit, so reading in this order misses none.
-      const auto committed = co_await streams_.PositionsOf(group, deadline);
-      if (!committed) co_return CoordinatorErrorOf(committed.error());
-      AssignSequences(positions, *committed, *open);
-    }
+    // An offset leaves the row only after its commit, so reading in this order misses none.
+    const auto committed = co_await streams_.PositionsOf(group, deadline);
+    if (!committed) co_return CoordinatorErrorOf(committed.error());
+    AssignSequences(positions, *committed, *open);
     auto& [epoch, kept] = (*open)[producer.id];
     if (epoch != producer.epoch) kept.clear();
     epoch = producer.epoch;

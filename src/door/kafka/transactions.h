@@ -61,11 +61,10 @@ class Transactions {
 
   /// The newest transaction of that id, in whatever state. Error besides: there is no such id.
   runtime::Task<Answer<Transaction>> Find(std::string id, Instant deadline);
-  /// Holds positions back until the producer's transaction has ended. With `sequenced`, its
-  /// commit leaves out those for which a later offset has been committed meanwhile.
+  /// Holds positions back until the producer's transaction has ended. Its commit leaves out those
+  /// for which a later offset has been committed meanwhile.
   runtime::Task<KafkaError> Keep(std::string group, Producer producer,
-                                 node::Streams::Positions positions, bool sequenced,
-                                 Instant deadline);
+                                 node::Streams::Positions positions, Instant deadline);
 
  private:
   struct Row {

@@ -5,7 +5,6 @@
 #include <array>
 #include <chrono>
 
-#include "base/feature.h"
 #include "base/utf8.h"
 #include "door/queues/http_reply.h"
 #include "door/queues/queues_door.h"
@@ -75,10 +74,7 @@ std::string DeduplicationIdOf(const Call& call, std::string_view queue,
   std::string id = Parameter(call.request.query, "id").value_or("");
   if (id.empty() || !key) return id;
   const node::StreamInfo* const stream = call.options.streams->Find(queue);
-  if (stream != nullptr && stream->partitions > 1 &&
-      HasFeature(call.options.control->map()->active_version, Feature::kKeyedMessageIds)) {
-    id.append(1, '\n').append(*key);
-  }
+  if (stream != nullptr && stream->partitions > 1) id.append(1, '\n').append(*key);
   return id;
 }
 

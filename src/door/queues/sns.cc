@@ -5,7 +5,6 @@
 #include <algorithm>
 #include <utility>
 
-#include "base/feature.h"
 #include "base/text.h"
 #include "net/http_exchange.h"
 #include "node/control/control.h"
@@ -71,8 +70,6 @@ SnsReply RunSnsAction(SnsCall* sns) {
         SqsRefusal{"InvalidAction",
                    "This is not a supported action of SNS. For SQS, use an SDK that sends JSON."});
   }
-  if (!HasFeature(call.options.control->map()->active_version, Feature::kSnsTopics))
-    co_return std::unexpected(SqsRefusal{"InvalidAction", "SNS needs cluster version 11."});
   call.only_looks = name.starts_with("Get") || name.starts_with("List");
   if (!action->subject.empty()) {
     const std::string given =

@@ -6,7 +6,6 @@
 #include <span>
 #include <utility>
 
-#include "base/feature.h"
 #include "base/text.h"
 #include "base/user_text.h"
 #include "door/queues/resource_policy.h"
@@ -174,9 +173,7 @@ Task<SnsResult<std::vector<ListedTopic>>> ListedTopics(const SnsCall* call) {
 
 /// Returns the topic's ARN. A topic that is already listed keeps its region.
 Task<SnsResult<std::string>> AddToTopicList(const SnsCall* call) {
-  const bool regional =
-      HasFeature(call->call.options.control->map()->active_version, Feature::kSnsRegions);
-  const std::string wanted = regional ? RegionOfNewTopic(call->call.request) : "";
+  const std::string wanted = RegionOfNewTopic(call->call.request);
   std::string region;
   const auto edit = [&](SnsTopic& list) {
     region = list.attributes.emplace(call->topic, wanted).first->second;

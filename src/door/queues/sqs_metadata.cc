@@ -6,7 +6,6 @@
 #include <array>
 #include <charconv>
 
-#include "base/feature.h"
 #include "clock/wall_interval.h"
 #include "json/writer.h"
 #include "node/control/control.h"
@@ -63,10 +62,6 @@ constexpr std::array kStoredAttributes = {
                     [](std::string_view value) { return value == "true"; }, "true or false"},
 };
 
-bool CanStoreMetadata(const SqsCall& call) {
-  return HasFeature(call.call.options.control->map()->active_version, Feature::kSqsMetadata);
-}
-
 /// Why the cluster would not do what a valid attribute says; "": it would.
 std::string WhyUnenforced(const SqsCall& call, std::string_view name, std::string_view value) {
   if (name == "Policy") return WhyPolicyIsRefused(value);
@@ -81,17 +76,6 @@ bool AcceptsSender(const node::StreamInfo* queue, const ServiceSender& sender) {
   if (policy == queue->settings.end() || policy->second.empty())
     return !queue->settings.contains(kHadPolicySetting);
   return PolicyAllowsSender(policy->second, sender, "sqs:sendmessage", ArnOf(queue->name));
-}
-
-/// Before the cluster can store metadata, there is none to remove, and none can be set.
-std::expected<streams::Settings, SqsRefusal> Storable(const SqsCall& call,
-                                                      streams::Settings settings) {
-  if (CanStoreMetadata(call)) return settings;
-  if (std::ranges::all_of(settings, [](const auto& one) { return one.second.empty(); }))
-    return streams::Settings();
-  return std::unexpected(SqsRefusal{
-      "UnsupportedOperation",
-      "Tags, policies and encryption attributes are available once all nodes are upgraded."});
 }
 
 SqsTexts WithPrefix(const streams::Settings& settings, std::string_view prefix) {
@@ -132,9 +116,7 @@ std::expected<streams::Settings, SqsRefusal> TagSettings(const SqsTexts& tags,
 }
 
 Task<SqsAnswer> ChangeTags(SqsCall* call, streams::Settings changes) {
-  auto settings = Storable(*call, std::move(changes));
-  if (!settings) co_return std::unexpected(settings.error());
-  node::StreamInfo wanted{.name = call->in.queue, .settings = std::move(*settings)};
+  node::StreamInfo wanted{.name = call->in.queue, .settings = std::move(changes)};
   const Status changed =
       co_await call->call.options.streams->Change(std::move(wanted), call->call.Deadline());
   call->call.Note("tag queue", call->in.queue, changed);
@@ -170,7 +152,7 @@ std::expected<streams::Settings, SqsRefusal> TakeMetadata(SqsCall& call, bool cr
   if (policy != settings->end() &&
       (!policy->second.empty() || (!creates && call.queue.settings.contains(kPolicySetting))))
     (*settings)[kHadPolicySetting] = "true";
-  return Storable(call, std::move(*settings));
+  return settings;
 }
 
 void AddMetadata(const streams::Settings& settings, SqsTexts& attributes) {
@@ -182,7 +164,6 @@ void AddMetadata(const streams::Settings& settings, SqsTexts& attributes) {
 }
 
 void AddTimestamps(const SqsCall& call, bool creates, streams::Settings& settings) {
-  if (!CanStoreMetadata(call)) return;
   const std::string now = fmt::to_string(clock::MiddleMs(call.call.world.WallNow()) / 1000);
   settings[std::string(kAttributePrefix) + "LastModifiedTimestamp"] = now;
   if (creates) settings[std::string(kAttributePrefix) + "CreatedTimestamp"] = now;

@@ -14,7 +14,7 @@ namespace coterie::events {
 Status Prepare(Request& request);
 
 /// Lets the events of each write share engine records. The command carries the sizes, so that all
-/// replicas write the same bytes. Requires: Feature::kEventRuns is active.
+/// replicas write the same bytes.
 void StoreInRuns(Append& append);
 
 /// Adds the end of a stream that is as `expected`: what there is of it goes, and after a tombstone

@@ -44,7 +44,7 @@ std::optional<std::string> Cleaner::Clean(std::string_view batch, bool aborted,
   if (!head) return std::nullopt;
   if (head->control()) {
     const bool used = unmarked_.erase(head->producer) > 0 && !COT_STREAMS_MUTANT(kDropUsedMarker);
-    if (used || !removes_markers_ || !HasExpired(head->next(), removals_end)) return std::nullopt;
+    if (used || !HasExpired(head->next(), removals_end)) return std::nullopt;
     return "";
   }
   if (aborted) return "";

@@ -16,17 +16,14 @@ class Cleaner {
  public:
   static constexpr std::size_t kKeysMax = 200'000;
 
-  /// `removes_markers`: the marker of a transaction without records expires like a tombstone.
-  explicit Cleaner(bool removes_markers = false) : removes_markers_(removes_markers) {}
-
   /// Takes note of a batch, the first however large it is. False: there is no room for more keys,
   /// and what follows is for another time. `aborted`: its transaction was. One that cannot be
   /// decompressed counts for nothing, and stays.
   bool Note(std::string_view batch, bool aborted);
   /// What is left of a batch, as one that takes its place; "": nothing; nullopt: all of it. Records
   /// without a value, which say that their key is gone, go themselves if their batch ends at or
-  /// before the offset `removals_end`. Call it for every batch in order, from the partition's
-  /// start.
+  /// before the offset `removals_end`, and so does the marker of a transaction without records.
+  /// Call it for every batch in order, from the partition's start.
   std::optional<std::string> Clean(std::string_view batch, bool aborted, std::int64_t removals_end);
   /// The least `removals_end` with which Clean would have removed more; 0: there is none.
   std::int64_t waiting_end() const { return waiting_end_; }
@@ -39,7 +36,6 @@ class Cleaner {
   std::map<Hash, std::int64_t> newest_;  // offsets
   std::set<std::int64_t> unmarked_;  // producers with records that stay, since their last marker
   std::int64_t waiting_end_ = 0;
-  bool removes_markers_;
   bool has_unreadable_ = false;  // such a batch may have values that later tombstones must hide
 };
 

@@ -4,10 +4,10 @@
 
 #include "model/streams/records.h"
 
-// A relay (service/relay/) sends its batches under a producer ID of its own, from format version 12
-// on. It numbers them in ascending order, with gaps, and a partition takes a batch only if its
-// number is above all earlier ones. Such a producer is never forgotten, since a batch can be sent
-// again at any later time, as after a restore.
+// A relay (service/relay/) sends its batches under a producer ID of its own. It numbers them in
+// ascending order, with gaps, and a partition takes a batch only if its number is above all earlier
+// ones. Such a producer is never forgotten, since a batch can be sent again at any later time, as
+// after a restore.
 
 namespace coterie::streams {
 

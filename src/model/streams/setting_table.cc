@@ -2,7 +2,6 @@
 #include <algorithm>
 #include <array>
 
-#include "base/feature.h"
 #include "model/streams/settings.h"
 
 namespace coterie::streams {
@@ -27,67 +26,54 @@ constexpr SettingInfo Text(std::string_view name, std::string_view value, std::s
 constexpr SettingInfo Flag(std::string_view name, std::string_view value) {
   return Text(name, value, "true,false", kNoEffect, SettingType::kBoolean);
 }
-constexpr SettingInfo Since10(SettingInfo setting) {
-  setting.since = MinVersionOf(Feature::kTopicSettings);
-  return setting;
-}
-constexpr SettingInfo OfKafka44(SettingInfo setting) {
-  setting.since = MinVersionOf(Feature::kKafka44Settings);
-  return setting;
-}
-constexpr SettingInfo Obsolete(SettingInfo setting) {
-  setting.obsolete = true;
-  return Since10(setting);
-}
-/// Kafka has no such setting, so like an obsolete one it is listed only where it is set.
-constexpr SettingInfo OfPlacement(SettingInfo setting) {
-  setting.obsolete = true;
-  setting.since = MinVersionOf(Feature::kPlacement);
+/// For a setting that Kafka has removed, or never had.
+constexpr SettingInfo Unlisted(SettingInfo setting) {
+  setting.unlisted = true;
   return setting;
 }
 
 constexpr std::array kSettingTable = {
     Text("cleanup.policy", "delete", "compact,delete",
          "delete drops old records; compact keeps the newest of each key", SettingType::kList),
-    Since10(Int("compression.gzip.level", "-1", -1, "Level for compression.type=gzip", 9)),
-    Since10(Int("compression.lz4.level", "9", 1, "Level for compression.type=lz4", 17)),
+    Int("compression.gzip.level", "-1", -1, "Level for compression.type=gzip", 9),
+    Int("compression.lz4.level", "9", 1, "Level for compression.type=lz4", 17),
     Text("compression.type", "producer", "producer,uncompressed,gzip,snappy,lz4,zstd",
          "The codec in which batches from Kafka producers are stored"),
-    Since10(Int("compression.zstd.level", "3", -131072, "Level for compression.type=zstd", 22)),
-    OfPlacement(Text("confine.to", "", "", "The only data centers that store the stream's records",
-                     SettingType::kList)),
+    Int("compression.zstd.level", "3", -131072, "Level for compression.type=zstd", 22),
+    Unlisted(Text("confine.to", "", "", "The only data centers that store the stream's records",
+                  SettingType::kList)),
     Long("delete.retention.ms", "86400000", -1, "How long a compacted stream keeps a tombstone"),
-    OfKafka44(Flag("errors.deadletterqueue.group.enable", "false")),
-    Since10(Long("file.delete.delay.ms", "60000", 0, kNoEffect)),
-    Since10(Long("flush.messages", kLongMax, 1, kNoEffect)),
-    Since10(Long("flush.ms", kLongMax, 0, kNoEffect)),
-    Since10(Text("follower.replication.throttled.replicas", "", "", kNoEffect, SettingType::kList)),
-    Since10(Int("index.interval.bytes", "4096", 0, kNoEffect)),
-    Since10(Text("leader.replication.throttled.replicas", "", "", kNoEffect, SettingType::kList)),
-    OfPlacement(Text("leaders.in", "", "", "The data center whose replicas lead the partitions")),
-    Since10(Long("local.retention.bytes", "-2", -2, kNoEffect)),
-    Since10(Long("local.retention.ms", "-2", -2, kNoEffect)),
-    Since10(Long("max.compaction.lag.ms", kLongMax, 1,
-                 "Age at which a record is compacted, whatever the dirty ratio")),
-    OfKafka44(Int("max.decompressed.message.bytes", "2147483639", 1,
-                  "Largest record in a Kafka producer's compressed batch", INT32_MAX - 8)),
+    Flag("errors.deadletterqueue.group.enable", "false"),
+    Long("file.delete.delay.ms", "60000", 0, kNoEffect),
+    Long("flush.messages", kLongMax, 1, kNoEffect),
+    Long("flush.ms", kLongMax, 0, kNoEffect),
+    Text("follower.replication.throttled.replicas", "", "", kNoEffect, SettingType::kList),
+    Int("index.interval.bytes", "4096", 0, kNoEffect),
+    Text("leader.replication.throttled.replicas", "", "", kNoEffect, SettingType::kList),
+    Unlisted(Text("leaders.in", "", "", "The data center whose replicas lead the partitions")),
+    Long("local.retention.bytes", "-2", -2, kNoEffect),
+    Long("local.retention.ms", "-2", -2, kNoEffect),
+    Long("max.compaction.lag.ms", kLongMax, 1,
+         "Age at which a record is compacted, whatever the dirty ratio"),
+    Int("max.decompressed.message.bytes", "2147483639", 1,
+        "Largest record in a Kafka producer's compressed batch", INT32_MAX - 8),
     Int("max.message.bytes", "1048588", 0, "Size of a batch; values over 4000000 act as 4000000"),
-    Obsolete(Flag("message.downconversion.enable", "true")),
-    Obsolete(Text("message.format.version", "3.0-IV1", "", kNoEffect)),
-    Since10(Long("message.timestamp.after.max.ms", kLongMax, 0,
-                 "How far a Kafka producer's timestamp may be in the future")),
-    Since10(Long("message.timestamp.before.max.ms", kLongMax, 0,
-                 "How far a Kafka producer's timestamp may be in the past")),
-    Obsolete(Long("message.timestamp.difference.max.ms", kLongMax, 0,
+    Unlisted(Flag("message.downconversion.enable", "true")),
+    Unlisted(Text("message.format.version", "3.0-IV1", "", kNoEffect)),
+    Long("message.timestamp.after.max.ms", kLongMax, 0,
+         "How far a Kafka producer's timestamp may be in the future"),
+    Long("message.timestamp.before.max.ms", kLongMax, 0,
+         "How far a Kafka producer's timestamp may be in the past"),
+    Unlisted(Long("message.timestamp.difference.max.ms", kLongMax, 0,
                   "The default of message.timestamp.before.max.ms and after.max.ms")),
     Text("message.timestamp.type", "CreateTime", "CreateTime,LogAppendTime",
          "Whether the producer or the cluster sets a record's timestamp"),
-    Since10({"min.cleanable.dirty.ratio", "0.5",
-             "Share of uncompacted bytes that starts a compaction", SettingType::kDouble, 0, 1}),
-    Since10(Long("min.compaction.lag.ms", "0", 0, "Age below which a record is not compacted")),
-    Since10(Int("min.insync.replicas", "1", 1,
-                "In-sync replicas that acks=all needs; a majority is always needed")),
-    Since10(Flag("preallocate", "false")),
+    {"min.cleanable.dirty.ratio", "0.5", "Share of uncompacted bytes that starts a compaction",
+     SettingType::kDouble, 0, 1},
+    Long("min.compaction.lag.ms", "0", 0, "Age below which a record is not compacted"),
+    Int("min.insync.replicas", "1", 1,
+        "In-sync replicas that acks=all needs; a majority is always needed"),
+    Flag("preallocate", "false"),
     Text("queue.dead.letters", "", "",
          "The stream that gets dead letters; without one, the queue keeps them"),
     Text("queue.deduplication", "id", "id,content",
@@ -99,20 +85,20 @@ constexpr std::array kSettingTable = {
     Long("queue.message.bytes", "1048576", 0, "Size of a message sent to a queue"),
     Long("queue.priorities", "1", 1, "Priority levels, assigned to the partitions in turn", 10),
     Long("queue.wait.ms", "0", 0, "How long a receive waits for records"),
-    OfKafka44(Long("remote.copy.lag.bytes", "-1", -1, kNoEffect)),
-    OfKafka44(Long("remote.copy.lag.ms", "0", -1, kNoEffect)),
-    Since10(Flag("remote.log.copy.disable", "false")),
-    Since10(Flag("remote.log.delete.on.disable", "false")),
-    Since10(Text("remote.storage.enable", "false", "false", "Tiered storage is not supported",
-                 SettingType::kBoolean)),
+    Long("remote.copy.lag.bytes", "-1", -1, kNoEffect),
+    Long("remote.copy.lag.ms", "0", -1, kNoEffect),
+    Flag("remote.log.copy.disable", "false"),
+    Flag("remote.log.delete.on.disable", "false"),
+    Text("remote.storage.enable", "false", "false", "Tiered storage is not supported",
+         SettingType::kBoolean),
     Long("retention.bytes", "-1", INT64_MIN, "Size of each partition; -1 is unlimited"),
     Long("retention.ms", "604800000", -1, "How long records are kept; -1 is forever"),
-    Since10(Int("segment.bytes", "1073741824", 14, kNoEffect)),
-    Since10(Int("segment.index.bytes", "10485760", 4, kNoEffect)),
-    Since10(Long("segment.jitter.ms", "0", 0, kNoEffect)),
-    Since10(Long("segment.ms", "604800000", 1,
-                 "If under a minute, the age from which a record may be compacted")),
-    Since10(Flag("unclean.leader.election.enable", "false")),
+    Int("segment.bytes", "1073741824", 14, kNoEffect),
+    Int("segment.index.bytes", "10485760", 4, kNoEffect),
+    Long("segment.jitter.ms", "0", 0, kNoEffect),
+    Long("segment.ms", "604800000", 1,
+         "If under a minute, the age from which a record may be compacted"),
+    Flag("unclean.leader.election.enable", "false"),
 };
 static_assert(std::ranges::is_sorted(kSettingTable, {}, &SettingInfo::name));
 

@@ -7,7 +7,6 @@
 #include <charconv>
 #include <utility>
 
-#include "base/feature.h"
 #include "base/user_text.h"
 
 namespace coterie::streams {
@@ -91,14 +90,6 @@ std::string ExpectedValues(const SettingInfo& info) {
   return fmt::format("a number from {} to {}", info.min, info.max);
 }
 
-std::uint32_t NeedsVersion(std::string_view name, std::string_view value) {
-  bool whole = false;
-  const bool wider = name.starts_with(kSqsPrefix) ||
-                     (name == "compression.type" && value != "producer") ||
-                     (name == "max.message.bytes" && NumberOf(value, &whole) > kBatchBytesMax);
-  return wider ? MinVersionOf(Feature::kWiderStreamSettings) : FindSetting(name)->since;
-}
-
 }  // namespace
 
 std::vector<std::string_view> ListItems(std::string_view list) {
@@ -173,17 +164,6 @@ Status CheckSettings(const Settings& settings) {
       limits.compaction_lag_max_ms) {
     return Fail(ErrorCode::kInvalidArgument,
                 "min.compaction.lag.ms must not exceed max.compaction.lag.ms.");
-  }
-  return Ok();
-}
-
-Status CheckSettingsVersion(const Settings& settings, std::uint32_t active_version) {
-  for (const auto& [name, value] : settings) {
-    const std::uint32_t needed = NeedsVersion(name, CanonicalSetting(name, value));
-    if (value.empty() || needed <= active_version) continue;
-    return Fail(ErrorCode::kUnimplemented,
-                fmt::format("{} '{:.128}' needs cluster version {}; upgrade all nodes first.", name,
-                            value, needed));
   }
   return Ok();
 }

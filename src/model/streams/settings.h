@@ -33,8 +33,7 @@ struct SettingInfo {
   std::int64_t min = 0;  ///< of a number
   std::int64_t max = INT64_MAX;
   std::string_view choices{};  ///< of a string or a list's items, separated by commas; empty: any
-  std::uint32_t since = 0;     ///< the cluster version from which it may be set
-  bool obsolete = false;       ///< removed in Kafka 4.0, and listed only where it is set
+  bool unlisted = false;       ///< Kafka 4 lacks it, so it is listed only where it is set
 };
 /// Sorted by name.
 std::span<const SettingInfo> AllSettings();
@@ -43,9 +42,6 @@ const SettingInfo* FindSetting(std::string_view name);
 
 /// An empty value stands for the default. Errors: kInvalidArgument.
 Status CheckSettings(const Settings& settings);
-/// Whether every node of a cluster of that version understands them. Requires: CheckSettings
-/// accepts them. Errors: kUnimplemented.
-Status CheckSettingsVersion(const Settings& settings, std::uint32_t active_version);
 /// The form in which a value is stored and shown: no spaces around numbers and list items, and
 /// booleans in lower case.
 std::string CanonicalSetting(std::string_view name, std::string_view value);

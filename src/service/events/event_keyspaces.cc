@@ -5,7 +5,6 @@
 #include <functional>
 #include <utility>
 
-#include "base/feature.h"
 #include "keyspace/events.h"
 #include "model/events/ids.h"
 #include "model/events/prepare.h"
@@ -18,11 +17,6 @@ using events::Reply;
 using events::Request;
 
 namespace {
-
-bool IsNewer(const Request& request) {
-  return request.has_encrypt() || request.has_snapshot() || request.read().from_snapshot() ||
-         request.put_subscription().subscription().in_order();
-}
 
 /// Whether repeating it does no harm: it reads, or its events have ids.
 bool IsIdempotent(const Request& request) {
@@ -60,14 +54,7 @@ runtime::Task<Result<Reply>> EventKeyspaces::Ask(std::string keyspace, Request r
     request.mutable_encrypt()->set_salt(events::NewId(host_.world.random()));
   }
   COT_CO_ASSIGN(const ShardId shard, co_await Find(std::move(keyspace), deadline));
-  if (IsNewer(request) &&
-      !HasFeature(host_.control.map()->active_version, Feature::kEncryptedEvents)) {
-    co_return Fail(ErrorCode::kUnimplemented, "Not before all nodes have been upgraded.");
-  }
-  if (request.has_append() &&
-      HasFeature(host_.control.map()->active_version, Feature::kEventRuns)) {
-    events::StoreInRuns(*request.mutable_append());
-  }
+  if (request.has_append()) events::StoreInRuns(*request.mutable_append());
   auto asked = request.has_shred()            ? Shred(shard, request.shred(), deadline)
                : SharedPolls::IsPoll(request) ? polls_.Await(shard, &request, deadline)
                                               : AskShard(shard, &request, deadline);

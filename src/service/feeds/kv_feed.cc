@@ -10,7 +10,6 @@
 #include <vector>
 
 #include "base/coding.h"
-#include "base/feature.h"
 #include "base/knob.h"
 #include "model/kv/client_view.h"
 #include "model/redis/keys/key_record.h"
@@ -123,10 +122,6 @@ Task<Status> KvFeed::Begin() {
   co_return Ok();
 }
 
-bool KvFeed::ShowsCollections() const {
-  return HasFeature(directory_.map()->active_version, Feature::kRedisCollectionFeeds);
-}
-
 Task<Status> KvFeed::Scan() {
   COT_CO_ASSIGN(const KvStatus here, keyspace_.status());
   if (here.redis_model && CollectionScanOf(position_)) co_return co_await ScanCollections();
@@ -147,7 +142,7 @@ Task<Status> KvFeed::Scan() {
     Tell(std::move(change));
   }
   if (!scanning_.done) co_return Ok();
-  if (here.redis_model && ShowsCollections()) {
+  if (here.redis_model) {
     position_.scan = EncodeCollectionScan(redis::ordered::kHeaderPrefix, 0);
     scanning_ = {};
     co_return co_await ScanCollections();
@@ -269,7 +264,7 @@ void KvFeed::TakeCollectionChange(Unread& unread, feed::Change change, bool is_l
 Result<bool> KvFeed::IsWithinSnapshot(const KvStatus& here) {
   const auto at = static_cast<kv::Revision>(position_.at);
   if (!here.redis_model || at != here.compact_revision || position_.given == Position::kAll ||
-      position_.mark != 0 || !ShowsCollections()) {
+      position_.mark != 0) {
     return false;
   }
   const auto first =
@@ -393,7 +388,7 @@ Status KvFeed::Poll(kv::Revision compacted) {
     return Fail(ErrorCode::kFeedBehind, "compacted at revision " + std::to_string(compacted));
   }
   auto events = watcher_->Poll(kPageBytes);
-  if (events && !events->collections.empty() && ShowsCollections()) {
+  if (events && !events->collections.empty()) {
     AddToBacklog(std::move(*events));
     return Ok();
   }

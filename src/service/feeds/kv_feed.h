@@ -40,7 +40,6 @@ class KvFeed final : public Feed {
     bool begun = false;
   };
 
-  bool ShowsCollections() const;
   runtime::Task<Status> Begin();
   runtime::Task<Status> Scan();
   runtime::Task<Status> ScanCollections();

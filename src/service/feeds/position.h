@@ -24,7 +24,7 @@ struct Position {
   std::uint32_t mark = 0;
   /// Before that come the keys from this one on, as they were then.
   std::optional<std::string> scan{};
-  /// From version 12 on, in a range keyspace: only keys with these prefixes are read and counted.
+  /// In a range keyspace: only keys with these prefixes are read and counted.
   /// They are sorted and disjoint. The first holds the data from which the others were derived, so
   /// from a change under it on, the feed has all keys again. Empty: all keys.
   std::vector<std::string> prefixes{};

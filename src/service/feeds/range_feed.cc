@@ -4,7 +4,6 @@
 #include <chrono>
 #include <utility>
 
-#include "base/feature.h"
 #include "base/prefix_end.h"
 #include "clock/hybrid_source.h"
 #include "clock/wall_interval.h"
@@ -256,7 +255,6 @@ Task<Result<bool>> RangeFeed::BeginWindow(Instant until) {
 }
 
 Task<void> RangeFeed::AwaitWrite(Instant until) {
-  if (!HasFeature(directory_.map()->active_version, Feature::kFeedWaits)) co_return;
   until = std::min(until, world_.Now() + kQuietMax);
   for (written_ = false; !written_ && world_.Now() < until;) {
     const auto routes = RoutesNow();

@@ -3,7 +3,6 @@
 #include <algorithm>
 #include <utility>
 
-#include "base/feature.h"
 #include "keyspace/staging.h"
 #include "node/host/peers.h"
 #include "node/route/directory.h"
@@ -47,8 +46,7 @@ bool Relays::RunsHere(const placement::Keyspace& keyspace) const {
   return started_ && keyspace.promise.partition == keyspace::Partition::kRange &&
          shards_.HasReplica(first) &&
          shards_.LeaderOf(first, Method::kRange).node == host_.directory->self() &&
-         !keyspace::IsStaged(keyspace.promise.name) &&
-         HasFeature(host_.directory->map()->active_version, Feature::kSqlEffects);
+         !keyspace::IsStaged(keyspace.promise.name);
 }
 
 std::shared_ptr<relay::Relay> Relays::RelayOf(const placement::Keyspace& keyspace) {

@@ -6,7 +6,6 @@
 #include <utility>
 #include <vector>
 
-#include "base/feature.h"
 #include "node/route/version_relay.h"
 #include "runtime/at_once.h"
 #include "service/streams/stream_keyspaces.h"
@@ -87,9 +86,7 @@ void StreamKeyspaces::StartCatalog() {
 runtime::Task<Status> StreamKeyspaces::AwaitOtherNodes(ShardId list, ShardId home,
                                                        std::uint64_t version, Instant deadline) {
   const placement::ClusterMapPtr map = host_.control.map();
-  if (!host_.own_catalog.empty() || !HasFeature(map->active_version, Feature::kStreamCleanup)) {
-    co_return Ok();
-  }
+  if (!host_.own_catalog.empty()) co_return Ok();
   const ShardLocator* const locator = host_.shards.directory().locator();
   if (locator != nullptr && locator->index() != 0) {
     const auto await = [list, home, version, deadline](const Reactor& first) {

@@ -8,7 +8,6 @@
 #include <limits>
 #include <utility>
 
-#include "base/feature.h"
 #include "base/knob.h"
 #include "clock/wall_interval.h"
 #include "model/streams/aborted.h"
@@ -65,11 +64,10 @@ Result<bool> IsDirtyEnough(const streams::Store& store, const PartitionRecord& p
 struct StreamKeyspaces::CompactionPass {
   ShardId shard;
   std::string name;
-  bool stores_state = false;  ///< the cluster has Feature::kStreamCleanup
   std::int64_t stable = 0;
   std::int64_t expired_end = 0;  ///< of the tombstones and markers that may go
   std::int64_t clean_end = 0;    ///< state.next, or the start of a batch that was left dirty
-  streams::Cleaner cleaner{stores_state};
+  streams::Cleaner cleaner{};
   streams::CompactionState state;
   streams::CompactBatches pending;
   std::size_t pending_bytes = 0;
@@ -150,11 +148,7 @@ runtime::Task<Result<std::int64_t>> StreamKeyspaces::MeasureSizeRetention(
 runtime::Task<Status> StreamKeyspaces::ProposeReplacements(CompactionPass* pass) {
   Request request;
   *request.mutable_partition() = streams::layout::ParsePartitionName(pass->name);
-  if (pass->stores_state) {
-    request.mutable_compact_batches()->Swap(&pass->pending);
-  } else {
-    request.mutable_replace_batch()->Swap(pass->pending.mutable_batches(0));
-  }
+  request.mutable_compact_batches()->Swap(&pass->pending);
   pass->pending.Clear();
   pass->pending_bytes = 0;
   COT_CO_ASSIGN(const Reply reply,
@@ -185,7 +179,7 @@ runtime::Task<Status> StreamKeyspaces::CleanBatches(Chore* chore, CompactionPass
     replace.set_offset(head.base);
     replace.set_sum(head.sum);
     replace.set_batch(std::move(*rest));
-    if (!pass->stores_state || pass->pending_bytes >= kBytesInTurn.value() / 2 ||
+    if (pass->pending_bytes >= kBytesInTurn.value() / 2 ||
         std::cmp_greater_equal(pass->pending.batches_size(), kReplacedBatches.value())) {
       COT_CO_TRY(co_await ProposeReplacements(pass));
     }
@@ -208,9 +202,6 @@ runtime::Task<Status> StreamKeyspaces::Compact(Chore* chore, ShardId shard, std:
   const auto found = partitions.find(name);
   if (found == partitions.end()) co_return Ok();
   PartitionRecord partition = found->second;
-  const bool stores_state =
-      HasFeature(host_.control.map()->active_version, Feature::kStreamCleanup);
-  if (!stores_state) *partition.mutable_compaction() = compacted_[name];
   const streams::CompactionState& before = partition.compaction();
   const std::int64_t expired_end = streams::CompactedBy(
       before, now_ms - std::min(now_ms, static_cast<std::uint64_t>(limits.keep_removals_ms)));
@@ -223,12 +214,8 @@ runtime::Task<Status> StreamKeyspaces::Compact(Chore* chore, ShardId shard, std:
   COT_CO_ASSIGN(const bool dirty, IsDirtyEnough(here->store(), partition, limits, old, now_ms));
   if (!expires && !dirty) co_return Ok();
 
-  CompactionPass pass{.shard = shard,
-                      .name = name,
-                      .stores_state = stores_state,
-                      .stable = stable,
-                      .expired_end = expired_end,
-                      .state = before};
+  CompactionPass pass{
+      .shard = shard, .name = name, .stable = stable, .expired_end = expired_end, .state = before};
   bool more = false;
   const OnBatch note = [&](std::string_view batch, const streams::BatchHead&,
                            bool aborted) -> runtime::Task<Result<bool>> {
@@ -248,11 +235,6 @@ runtime::Task<Status> StreamKeyspaces::Compact(Chore* chore, ShardId shard, std:
   COT_CO_TRY(co_await CleanBatches(chore, &pass));
   streams::AddCheckpoint(pass.state, pass.clean_end, clock::MiddleMs(host_.world.WallNow()),
                          expired_end);
-  if (!stores_state) {
-    compacted_[name] = std::move(pass.state);
-    co_return Ok();
-  }
-  compacted_.erase(name);
   *pass.pending.mutable_state() = std::move(pass.state);
   co_return co_await ProposeReplacements(&pass);
 }

@@ -2,7 +2,6 @@
 #include <algorithm>
 #include <utility>
 
-#include "base/feature.h"
 #include "clock/wall_interval.h"
 #include "node/kind/change_topics.h"
 #include "service/streams/stream_keyspaces.h"
@@ -51,10 +50,7 @@ runtime::Task<Result<std::size_t>> StreamKeyspaces::PurgePositions(std::string g
 
 runtime::Task<Status> StreamKeyspaces::ExpirePositions(std::string group, std::uint64_t version,
                                                        Duration retention, Instant deadline) {
-  if (!HasFeature(host_.control.map()->active_version, Feature::kStreamCleanup) ||
-      AreGroupsBeingRestored(host_.control)) {
-    co_return Ok();
-  }
+  if (AreGroupsBeingRestored(host_.control)) co_return Ok();
   COT_CO_ASSIGN(const ShardId shard, ShardOfGroup(group));
   // The command checks all of this again. The reads only spare the log an entry without effect.
   Request request;
@@ -80,7 +76,6 @@ runtime::Task<Status> StreamKeyspaces::ExpirePositions(std::string group, std::u
 
 runtime::Task<Status> StreamKeyspaces::ForgetProducerName(std::string name, Producer last,
                                                           Instant deadline) {
-  if (!HasFeature(host_.control.map()->active_version, Feature::kStreamCleanup)) co_return Ok();
   COT_CO_ASSIGN(const ShardId shard, co_await ListShard(deadline));
   Request request;
   streams::ForgetProducerName& forget = *request.mutable_forget_producer_name();

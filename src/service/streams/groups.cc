@@ -4,7 +4,6 @@
 #include <algorithm>
 #include <utility>
 
-#include "base/feature.h"
 #include "node/kind/change_topics.h"
 #include "service/streams/stream_keyspaces.h"
 
@@ -88,9 +87,6 @@ runtime::Task<Status> StreamKeyspaces::CommitPositions(std::string group, Positi
   Request request;
   streams::CommitPositions& commit = *request.mutable_commit_positions();
   commit.set_group(std::move(group));
-  // A replica of an earlier release would ignore the sequences, and diverge.
-  const bool has_sequences =
-      HasFeature(host_.control.map()->active_version, Feature::kStreamCleanup);
   for (auto& [partition, position] : positions) {
     std::string id = IdOf(partition.stream);
     if (id.empty()) co_return Fail(ErrorCode::kNoStream, partition.stream);
@@ -100,7 +96,7 @@ runtime::Task<Status> StreamKeyspaces::CommitPositions(std::string group, Positi
     one.set_offset(position.offset);
     one.set_epoch(position.epoch);
     one.set_metadata(std::move(position.metadata));
-    if (has_sequences) one.set_sequence(position.sequence);
+    one.set_sequence(position.sequence);
   }
   COT_CO_TRY(co_await Ask(shard, std::move(request), deadline));
   co_return Ok();

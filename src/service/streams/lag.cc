@@ -7,7 +7,6 @@
 #include <vector>
 
 #include "base/coding.h"
-#include "base/feature.h"
 #include "keyspace/streams.h"
 #include "resilience/backoff.h"
 #include "service/streams/stream_keyspaces.h"
@@ -33,9 +32,8 @@ runtime::Task<void> StreamKeyspaces::RefreshLag(Instant until) {
       }
       if (report.asked + kLagReportValid > host_.world.Now()) continue;
       const NodeId leader = PlaceOfShard(shard.id).leader;
-      if (!HasFeature(map->active_version, Feature::kLagCall)) report.lagging.clear();
       const bool reachable = leader == host_.self || host_.shards.IsConnected(leader);
-      if (!HasFeature(map->active_version, Feature::kLagCall) || !reachable) continue;
+      if (!reachable) continue;
       report.asked = host_.world.Now();
       report.pending = true;
       asked.push_back(shard.id);

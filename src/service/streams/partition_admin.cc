@@ -4,7 +4,6 @@
 
 #include "base/coding.h"
 #include "base/contains.h"
-#include "base/feature.h"
 #include "coterie/control.pb.h"
 #include "model/streams/layout.h"
 #include "model/streams/store.h"
@@ -87,8 +86,6 @@ runtime::Task<Status> StreamKeyspaces::ElectPreferredLeader(StreamPartition part
   if (leader == NodeId()) co_return Fail(ErrorCode::kNoLeader);
   if (StreamReplica* const here = leader == host_.self ? host_.replica(place.shard) : nullptr) {
     co_await here->HandOver(preferred, deadline);
-  } else if (!HasFeature(host_.control.map()->active_version, Feature::kHandOverCall)) {
-    co_return Fail(ErrorCode::kUnimplemented, "Leader election needs cluster version 10.");
   } else {
     std::string to;
     PutVarint(to, preferred.value);

@@ -8,7 +8,6 @@
 #include <set>
 #include <utility>
 
-#include "base/feature.h"
 #include "model/streams/in_order.h"
 #include "model/streams/priorities.h"
 #include "model/streams/store.h"
@@ -332,8 +331,7 @@ runtime::Task<Result<std::vector<Queues::State>>> StreamKeyspaces::All(std::stri
   for (auto& [name, state] : all) {
     state.name = name;
     for (const Reply& reply : replies) AddPartition(reply, state);
-    if (IsDefaultQueue(name) &&
-        HasFeature(host_.control.map()->active_version, Feature::kQueueDepth)) {
+    if (IsDefaultQueue(name)) {
       // The stored counts miss the delays and locks that began or ended since the last receive.
       state.waiting = 0;
       state.given = state.postponed = 0;
@@ -398,9 +396,6 @@ runtime::Task<Status> StreamKeyspaces::Move(Queue queue, std::uint32_t partition
   // The leader caches the order of each key's records, which stays valid only if all are skipped.
   if (streams::IsInOrder(queue.name) && to != kEnd)
     co_return Fail(ErrorCode::kUnimplemented, "a queue that keeps the order of keys stays");
-  if (!HasFeature(host_.control.map()->active_version,
-                  only_if_new ? Feature::kQueuesStartAtEnd : Feature::kQueueMoves))
-    co_return Fail(ErrorCode::kUnimplemented, "not before all nodes run this version");
   COT_CO_ASSIGN(Place place, Locate({queue.stream, partition}));
   Request request;
   *request.mutable_partition() = std::move(place.partition);

@@ -4,7 +4,6 @@
 
 #include <algorithm>
 
-#include "base/feature.h"
 #include "clock/wall_interval.h"
 #include "keyspace/streams.h"
 #include "model/streams/batch.h"
@@ -180,13 +179,6 @@ runtime::Task<Result<StreamInfo>> StreamKeyspaces::Create(StreamInfo wanted, std
   COT_CO_TRY(CheckPartitions(wanted.partitions));
   COT_CO_TRY(streams::CheckSettings(wanted.settings));
   COT_CO_ASSIGN(const ShardId list, co_await ListShard(deadline));
-  const std::uint32_t version = host_.control.map()->active_version;
-  COT_CO_TRY(streams::CheckSettingsVersion(wanted.settings, version));
-  // What remains of later versions is empty, and an older node would refuse even the name.
-  std::erase_if(wanted.settings, [version](const auto& one) {
-    const streams::SettingInfo* const info = streams::FindSetting(one.first);
-    return info != nullptr && info->since > version;
-  });
   if (Status free = co_await CheckNotReserved(wanted.name, deadline); !free) {
     if (Find(wanted.name) != nullptr) co_return Fail(ErrorCode::kStreamExists, wanted.name);
     co_return std::unexpected(std::move(free.error()));
@@ -256,7 +248,6 @@ runtime::Task<Status> StreamKeyspaces::Change(StreamInfo wanted, Instant deadlin
   streams::Settings merged = wanted.settings;
   merged.merge(streams::Settings(Find(wanted.name)->settings));
   COT_CO_TRY(streams::CheckSettings(merged));
-  COT_CO_TRY(streams::CheckSettingsVersion(wanted.settings, host_.control.map()->active_version));
   const placement::ClusterMapPtr map = host_.control.map();
   const Catalog::Entry& entry = *catalog_.Find(wanted.name);
   if (const placement::Keyspace* const home = map->KeyspaceOf(entry.home))
@@ -446,8 +437,7 @@ runtime::Task<Status> StreamKeyspaces::EndTransaction(StreamPartition partition,
   end.set_producer(producer.id);
   end.set_epoch(producer.epoch);
   end.set_committed(decision.commits);
-  if (HasFeature(host_.control.map()->active_version, Feature::kStreamDecisions))
-    end.set_decision(decision.number);
+  end.set_decision(decision.number);
   COT_CO_TRY(co_await AskFirmly(place.shard, std::move(request), deadline));
   co_return Ok();
 }

@@ -306,8 +306,6 @@ class StreamKeyspaces final : public Streams,
     Instant back_at = Instant::min();
   };
   std::map<NodeId, Presence> presences_;
-  /// How far partitions are compacted, until the cluster's version lets them store that.
-  std::map<std::string, streams::CompactionState> compacted_;
   /// The last result of MeasureSizeRetention for a partition.
   struct SizeRetention {
     std::uint64_t limit = 0;

@@ -5,7 +5,6 @@
 #include <limits>
 #include <utility>
 
-#include "base/feature.h"
 #include "base/knob.h"
 #include "clock/wall_interval.h"
 #include "keyspace/staging.h"
@@ -254,8 +253,7 @@ runtime::Task<Status> StreamKeyspaces::LetGo(Chore* chore, ShardId shard, std::s
   const std::int64_t first = found->second.start();
   const bool is_queue = declared || HasQueue(here->store().state(), found->second);
   const std::int64_t declared_from = found->second.declared_from();
-  const bool marks = declared_from == 0 &&
-                     HasFeature(host_.control.map()->active_version, Feature::kStreamCleanup);
+  const bool marks = declared_from == 0;
   const bool must_mark = marks && found->second.written() > kUndeclaredBytesMax;
   // In a compacted partition this is an upper bound.
   const bool too_large = found->second.written() - found->second.dropped() > bytes;
@@ -339,7 +337,6 @@ runtime::Task<Status> StreamKeyspaces::DropUnknown(ShardId shard, std::vector<st
     const streams::Partition which = streams::layout::ParsePartitionName(names[i]);
     if (catalog_.FindId(which.stream()) == nullptr) {
       *request.mutable_drop()->add_partitions() = which;
-      compacted_.erase(names[i]);
       size_retentions_.erase(names[i]);
     }
     const int some = request.drop().partitions_size();

@@ -7,7 +7,6 @@
 #include <optional>
 #include <utility>
 
-#include "base/feature.h"
 #include "keyspace/placement_rules.h"
 #include "node/control/apply_alter.h"
 #include "node/control/needed_keyspace.h"
@@ -126,10 +125,7 @@ std::string_view SourceOf(const view::Progress& progress) {
 /// An outbox's keyspace has the records that its relay has yet to deliver.
 Task<Status> AwaitPublished(ViewHost host, std::string keyspace, view::Definition::Mode mode,
                             Instant deadline) {
-  if (mode != view::Definition::OUTBOX || host.relay == nullptr ||
-      !HasFeature(host.directory->map()->active_version, Feature::kSqlEffects)) {
-    co_return Ok();
-  }
+  if (mode != view::Definition::OUTBOX || host.relay == nullptr) co_return Ok();
   co_return co_await host.relay->AwaitAll(std::move(keyspace), deadline);
 }
 
@@ -161,11 +157,8 @@ std::string BuildingNameOf(std::string_view name) { return std::string(name) + "
 Task<Status> BeginView(ViewControl host, view::Definition definition, Instant deadline) {
   const Directory& directory = *host.views.directory;
   Ranges* const ranges = directory.ranges();
-  const Feature needed = definition.mode() == view::Definition::OUTBOX ? Feature::kOutboxes
-                                                                       : Feature::kKeyspaceRenaming;
-  if (ranges == nullptr || !HasFeature(directory.map()->active_version, needed)) {
-    co_return Fail(ErrorCode::kUnimplemented, "views, before all nodes are upgraded");
-  }
+  if (ranges == nullptr)
+    co_return Fail(ErrorCode::kUnimplemented, "this node has no range service");
   const std::string building = BuildingNameOf(definition.name());
   // Redis clients read views, so it takes the lowest free number.
   keyspace::Promise promise{.name = building, .partition = keyspace::Partition::kRange};

@@ -24,8 +24,8 @@ std::string BuildingNameOf(std::string_view name);
 
 /// Has a view built, in a keyspace of its own; whichever node works on it has it take its name when
 /// it is, and the place of the one that has that. Good if the same one is being built already.
-/// Errors: kKeyspaceExists, another one is; kUnimplemented, a node of an older version is there;
-/// those of Control::CreateKeyspace and of a transaction.
+/// Errors: kKeyspaceExists, another one is; those of Control::CreateKeyspace and of a
+/// transaction.
 runtime::Task<Status> BeginView(ViewControl host, view::Definition definition, Instant deadline);
 /// The definition from which the view `name` is rebuilt. A view that a restore brought back has
 /// positions in keyspaces that no longer exist: they are cleared, and a successor that was half

@@ -6,7 +6,6 @@
 #include <limits>
 #include <utility>
 
-#include "base/feature.h"
 #include "keyspace/events.h"
 #include "keyspace/traits.h"
 #include "resilience/backoff.h"
@@ -69,9 +68,7 @@ Task<Result<feed::Page>> PeekAtSource(ViewHost host, const view::Definition* def
   const Instant until = host.world->Now() + kUntilTold;
   // An outbox also publishes inserts that leave no row behind. A view that reads only its tables
   // notes each change of the catalog, which may have given their names to others.
-  const bool notes_all = definition->mode() == view::Definition::OUTBOX ||
-                         HasFeature(host.directory->map()->active_version, Feature::kHistoryHolds);
-  if (!notes_all || definition->rows() != view::Definition::TABLE)
+  if (definition->rows() != view::Definition::TABLE)
     co_return co_await host.feeds->Read(std::move(source), std::move(position), 1, until);
   COT_CO_ASSIGN(const auto stored, host.feeds->OpenStored(source, position));
   co_return co_await stored->Next(1, until);
