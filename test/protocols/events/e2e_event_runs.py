@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""From format version 12, the events of an append share engine records. A stream with both layouts is read, truncated and restored."""
+"""The events of an append share engine records. Such a stream is read, truncated and restored."""
 
 import json
 import re
@@ -13,9 +13,9 @@ EVENTS = 100
 TYPES = 3
 
 
-def both_layouts_in_one_stream():
+def events_share_records():
     # The counts are those of the normal sizes.
-    with DemoCluster(nodes=1, environment={"COTERIE_HOLD_VERSION": "11", "COTERIE_KNOB_SEED": "0"}) as demo:
+    with DemoCluster(nodes=1, environment={"COTERIE_KNOB_SEED": "0"}) as demo:
         host = demo.nodes["n1"]["address"]
 
         def post(stream, events):
@@ -43,14 +43,10 @@ def both_layouts_in_one_stream():
 
         wait_for("the keyspace is created", lambda: demo.coterie("keyspace", "create", "orders", "--model", "events").code == 0)
         wait_for("it is served", lambda: send(host, ADMIN, "GET", "/events/orders/streams")[0] == 200)
-        each = records_for_each_event(0)
-        claim(each >= 5, "version 11 keeps its layout", each)
-        does(demo, "upgrade", "finalize")
-        wait_for("version 12 is active", lambda: json.loads(demo.admin_request("n1", "/status"))["active_version"] >= 12)
-        each = records_for_each_event(1000)
+        each = max(records_for_each_event(0), records_for_each_event(1000))
         claim(1 <= each <= 1.2, "an event costs at most 1.2 records", each)
 
-        claim(read("from=951&count=200") == list(range(950, 1150)), "a read of all events crosses the layouts")
+        claim(read("from=951&count=200") == list(range(950, 1150)), "a read of all events crosses the appends")
         claim(read("stream=order-1&from=1149&count=200&backward=1") == list(range(1149, 949, -1)), "so does a backward read of the stream")
         claim(read("stream=$et-T0&count=1000&upto=1550") == list(range(0, 1550, TYPES)), "and a historical read of an index")
         claim(append(1110, 5) == {"position": 1115, "revisions": [1114]}, "a repeated part of an append gets its original position")
@@ -69,4 +65,4 @@ def both_layouts_in_one_stream():
 
 
 if __name__ == "__main__":
-    main(both_layouts_in_one_stream)
+    main(events_share_records)

@@ -40,18 +40,6 @@ def produce(user, topic):
     return errors[0]
 
 
-def acls_wait_for_version_11(demo):
-    does(demo, "user", "add", "root", "--new-password-file", "-", stdin="secret\n")
-    does(demo, "auth", "enable")
-    demo.environment.update(COTERIE_USER="root", COTERIE_PASSWORD="secret")
-    root, acl = admin.AdminClient(settings("root")), admin.AclBinding("TOPIC", "t", "LITERAL", "User:root", "*", "READ", "ALLOW")
-    claim((found := error_of(only, root.create_acls([acl]))) == "SECURITY_DISABLED", "an ACL is refused", found)
-    claim("kafka:" not in does(demo, "user", "list"), "no grant is stored")
-    does(demo, "upgrade", "finalize")
-    does(demo, "auth", "disable")
-    del demo.environment["COTERIE_USER"], demo.environment["COTERIE_PASSWORD"]
-
-
 def broker_defaults_can_be_set(demo):
     client = admin.AdminClient(settings())
 
@@ -81,6 +69,7 @@ def upsertion(user, mechanism=admin.ScramMechanism.SCRAM_SHA_256, iterations=819
 
 
 def credentials_are_passwords(demo):
+    does(demo, "user", "add", "root", "--new-password-file", "-", stdin="secret\n")
     does(demo, "auth", "enable")
     demo.environment.update(COTERIE_USER="root", COTERIE_PASSWORD="secret")
     root = admin.AdminClient(settings("root"))
@@ -140,9 +129,8 @@ def acls_allow_exactly_their_operation(demo):
 
 if __name__ == "__main__":
     main(
-        acls_wait_for_version_11,
         broker_defaults_can_be_set,
         credentials_are_passwords,
         acls_allow_exactly_their_operation,
-        cluster=DemoCluster(nodes=1, environment={"COTERIE_HOLD_VERSION": "10"}),
+        cluster=DemoCluster(nodes=1),
     )

@@ -34,13 +34,8 @@ def moves():
     return [(one["adding_replicas"], one["removing_replicas"]) for topic in topics for one in topic["partitions"]]
 
 
-def they_wait_for_version_11(demo):
+def a_topic_is_created(_demo):
     wait_for("the topic is created", lambda: BROKER.create("t", partitions=PARTITIONS)["error_code"] in {"NONE", "TOPIC_ALREADY_EXISTS"})
-    claim(reassign({0: [1, 2, 3]}) == {BROKER.alter_quota({"user": "a"}, producer_byte_rate=1)} == {"UNSUPPORTED_VERSION"}, "refused")
-    claim(set_for_group("g", {LOCK: 2000}) == "INVALID_CONFIG", "a group's setting is refused")
-    claim(set_for_group("g", {"share.auto.offset.reset": "earliest"}) == "NONE", "unless it changes nothing")
-    claim(set_for_group("g", {"share.auto.offset.reset": "latest"}) == "INVALID_CONFIG", "older nodes would ignore latest")
-    does(demo, "upgrade", "finalize")
 
 
 def the_most_specific_quota_throttles(_demo):
@@ -168,7 +163,7 @@ def a_node_without_a_majority_does_not_deny_a_topic(demo):
 
 if __name__ == "__main__" and fetched(["java"], PACKAGES):
     main(
-        they_wait_for_version_11,
+        a_topic_is_created,
         the_most_specific_quota_throttles,
         a_group_has_its_own_timing,
         a_share_group_can_start_at_the_end,
@@ -177,5 +172,5 @@ if __name__ == "__main__" and fetched(["java"], PACKAGES):
         every_node_follows_a_new_catalog,
         a_move_to_a_failed_node_is_cancelled,
         a_node_without_a_majority_does_not_deny_a_topic,
-        cluster=DemoCluster(nodes=4, environment={"COTERIE_HOLD_VERSION": "10"}),
+        cluster=DemoCluster(nodes=4),
     )

@@ -15,12 +15,12 @@ from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 from claims import NO_ANSWER
-from demo_cluster import DemoCluster, claim, does, fill_disks, main, skip, small_disks, wait_for
+from demo_cluster import claim, does, fill_disks, main, skip, small_disks, wait_for
 from judge.damage import flip
 from operations.e2e_damage import metric, segments_of
 from protocols.kafka.kafka_wire import Broker, batch
 from support.data_models import kafka_result, retried
-from support.procedures import NEWEST_VERSION, Cluster, active_versions
+from support.procedures import Cluster
 
 MIB = 1 << 20
 # Each batch has one record with a key of its own. Those under 4 KiB stay in the engine.
@@ -212,30 +212,6 @@ def scrubbing_reports_the_only_copy_of_a_damaged_segment():
         claim(path.exists() and path.name in (cluster.directory / "n1.log").read_text(), "the file stays, and the log names it")
 
 
-def segments_wait_for_version_12():
-    with DemoCluster(1, environment={"COTERIE_HOLD_VERSION": "11", "COTERIE_SNAPSHOT_EVERY_ENTRIES": "20"}) as cluster:
-        wait_for("version 11 is active", lambda: active_versions(cluster) == {11})
-        log = Log(cluster, "upgraded")
-        log.append_rounds(3)
-        wait_for("the batches are flushed", lambda: any(
-            VALUES[-1][-32:] in path.read_bytes() for path in cluster.directory.glob("n1/**/streams-large/**/*") if path.is_file()))
-        cut_power(cluster)
-        log.check("at version 11")
-        claim(not list(cluster.directory.glob("n1/**/segments")), "there is no directory of segments yet")
-        does(cluster, "upgrade", "finalize")
-
-        def appended_to_a_segment():
-            log.append(len(BATCHES) - 1)
-            return segments_of(cluster, "n1")
-
-        wait_for("the newest format is active", lambda: active_versions(cluster) == {NEWEST_VERSION})
-        wait_for("new batches go to a segment", appended_to_a_segment)
-        log.check("with batches of both versions")
-        log.compact()
-        cut_power(cluster)
-        log.check("after its compaction")
-
-
 if __name__ == "__main__":
     main(
         power_cuts_of_all_nodes_lose_nothing,
@@ -244,5 +220,4 @@ if __name__ == "__main__":
         retention_compaction_and_deletion_free_their_space,
         deleting_records_frees_a_full_disk,
         scrubbing_reports_the_only_copy_of_a_damaged_segment,
-        segments_wait_for_version_12,
     )

@@ -7,7 +7,7 @@ from concurrent.futures import ThreadPoolExecutor
 from demo_cluster import NETWORK, DemoCluster, claim, does, main, wait_for
 from protocols.queues.e2e_sqs_api import Queue, refused
 from protocols.queues.sqs_client import Config, boto3
-from support.procedures import archiving, finalize, wait_until_archived
+from support.procedures import archiving, wait_until_archived
 
 
 def sns(demo, node="n1", key=("any", "any"), region="us-east-1"):
@@ -21,11 +21,6 @@ def subscribed(demo, topic, name, **attributes):
         TopicArn=topic, Protocol="sqs", Endpoint=queue.attributes()["QueueArn"], Attributes=attributes
     )["SubscriptionArn"]
     return queue
-
-
-def topics_wait_for_version_11(demo):
-    refused("InvalidAction", sns(demo).create_topic, Name="early")
-    finalize(demo)
 
 
 def a_message_reaches_every_queue(demo):
@@ -213,7 +208,6 @@ def recover_saves_topics(demo):
 
 if __name__ == "__main__":
     main(
-        topics_wait_for_version_11,
         a_message_reaches_every_queue,
         the_aws_providers_requests_are_served,
         an_arn_has_its_creators_region,
@@ -223,5 +217,5 @@ if __name__ == "__main__":
         topics_are_restored_to_a_point_in_time,
         grants_apply,
         recover_saves_topics,
-        cluster=DemoCluster(environment={"COTERIE_HOLD_VERSION": "10"}),
+        cluster=DemoCluster(),
     )

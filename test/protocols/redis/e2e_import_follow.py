@@ -44,7 +44,7 @@ def following(demo, source):
     """Yields the importer's process. Afterwards the target must come to equal the source."""
     address = demo.nodes["n1"]["address"]
     target = plain_redis(address, db=MAIN, decode_responses=True, socket_timeout=60)
-    wait_for("the keyspace is empty", target.flushdb)
+    wait_for("the keyspace is empty", lambda: all(target.delete(key) for key in target.keys()))
     words = [BINARY, "import", "redis", f"{HOST}:{PORT}", "--follow", "--keyspace", "main", "--scratch", demo.path, "--output", "json",
              "--to", f"{address}:6379"]
     snapshots = source.info("stats")["total_forks"]

@@ -47,30 +47,46 @@ def a_scan_reports_its_default_limit(demo):
             claim((len(result["items"]), result.get("limit_reached")) == expected, "only an incomplete scan is marked", name, end)
 
 
-def flushall_empties_the_databases_that_allow_it(demo):
+def flushall_empties_the_databases_of_redis(demo):
+    script = ("EVAL", "return redis.call('FLUSHALL')", 0)
+    claim(connect(demo)(*script) == "OK", "a script may flush the only database of Redis")
+    for database, name, replication in ((22, "shared", "raft"), (23, "merged", "leaderless")):
+        does(demo, "keyspace", "create", name, "--replication", replication, "--replicas", 1, "--redis-database", database)
     clients = [connect(demo, database) for database in (1, 2, 3)]
+    shared, merged = connect(demo, 22), connect(demo, 23)
 
     def flush(client, command=("FLUSHALL",)):
         for each in clients:
             each("SET", "k", 1)
         return client(*command).split()[0], [each("EXISTS", "k") for each in clients]
 
-    claim(flush(clients[0]) == ("OK", [0, 1, 1]), "by default, other databases stay")
-    script = ("EVAL", "return redis.call('FLUSHALL')", 0)
-    claim(flush(clients[0], script) == ("OK", [0, 1, 1]), "also in a script")
-    claim(demo.coterie("set", "redis_flushall", "yes", "--keyspace", "main").code != 0, "etcd's keyspace cannot be included")
-    does(demo, "set", "redis_flushall", "yes", "--keyspace", "redis2")
-    wait_for("the setting includes one database", lambda: flush(clients[0]) == ("OK", [0, 0, 1]))
+    for client in (shared, merged):
+        wait_for("a key is stored", lambda client=client: client("SET", "k", 1) == "OK")
+    claim(flush(clients[0]) == ("OK", [0, 0, 0]), "every database of the Redis model is emptied")
+    claim(shared("EXISTS", "k") == merged("EXISTS", "k") == 1, "keyspaces that other protocols share stay")
+    for client in (shared, merged):
+        claim(flush(client) == ("OK", [0, 0, 0]) and client("EXISTS", "k") == 0, "unless one is selected")
     replies = [clients[0](command).split()[0] for command in ("MULTI", "FLUSHALL", "EXEC")]
     claim(replies == ["OK", "ERR", "EXECABORT"], "a transaction cannot span databases", replies)
-    for client in (clients[0], clients[2]):
-        wait_for("nor can a script", lambda client=client: flush(client, script) == ("ERR", [1, 1, 1]))
-    claim(flush(clients[1], script) == ("OK", [1, 0, 1]), "a script may flush the only database that is included")
+    claim(flush(clients[0], script) == ("ERR", [1, 1, 1]), "nor can a script")
     does(demo, "user", "add", "bob", "--new-password-file", "-", stdin="secret\n")
     does(demo, "user", "grant", "bob", "read,write", "redis1")
     bob = connect(demo, 1)
     wait_for("bob may flush one database", lambda: bob("AUTH", "bob", "secret") == "OK" and bob("FLUSHDB") == "OK")
     claim(flush(bob) == ("NOPERM", [1, 1, 1]), "without permission on all, none is emptied")
+
+
+def no_flush_erases_the_data_of_etcd(demo):
+    does(demo, "keyspace", "alter", "main", "--redis-database", 30)
+    client = connect(demo)
+    wait_for("main has its number", lambda: client("SELECT", 30) == "OK")
+    client("SET", "kept", 1)
+    for command in ("FLUSHDB", "FLUSHALL"):
+        replies = [client(command), client("EVAL", f"return redis.call('{command}')", 0)]
+        claim(all("cannot be flushed" in reply for reply in replies), f"{command} is refused, also in a script", replies)
+        replies = [client(word).split()[0] for word in ("MULTI", command, "EXEC")]
+        claim(replies == ["OK", "ERR", "EXECABORT"], "and in a transaction", replies)
+    claim(connect(demo)("FLUSHALL") == "OK" and client("EXISTS", "kept") == 1, "FLUSHALL of the other databases leaves it")
 
 
 def idmpauto_detects_the_retry_of_an_imported_entry(demo):
@@ -132,7 +148,8 @@ if __name__ == "__main__":
         a_cursor_outlasts_another_scan,
         a_group_reads_as_many_entries_as_it_asks_for,
         a_scan_reports_its_default_limit,
-        flushall_empties_the_databases_that_allow_it,
+        flushall_empties_the_databases_of_redis,
+        no_flush_erases_the_data_of_etcd,
         idmpauto_detects_the_retry_of_an_imported_entry,
         idmpauto_exports_the_id_that_redis_computes,
         a_busy_key_moves,

@@ -3,7 +3,6 @@
 
 MEMBERS and JOBS set the sizes; `make test-long` uses a million members and 100,000 BullMQ jobs."""
 
-import json
 import os
 import subprocess
 import threading
@@ -28,13 +27,7 @@ def connect(demo, name):
     return plain_redis(demo.nodes[name]["address"], db=MAIN, socket_timeout=900)
 
 
-def active_version(node):
-    with urllib.request.urlopen(f"http://{node['address']}:7070/status", timeout=100) as answer:
-        return json.load(answer)["active_version"]
-
-
 def leader_and_follower(demo):
-    wait_for("format version 10 is active", lambda: all(active_version(node) >= 10 for node in demo.nodes.values()))
     leader = demo.leader()
     return leader, next(name for name in demo.nodes if name != leader)
 
@@ -137,7 +130,6 @@ def long_strings_behave_like_others(demo):
     claim(leader.delete("moved") == 1 and leader.hset("moved", "f", 1) == 1 and leader.hlen("moved") == len(leader.hgetall("moved")),
           "DEL leaves no chunk behind")
     claim("maximum allowed size" in error_of(lambda: leader.setrange("over", 64 << 20, "x")), "a string has at most 64 MiB")
-    wait_for("format version 11 is active", lambda: all(active_version(node) >= 11 for node in demo.nodes.values()))
     claim(follower.hset("fields", "f", value) == 1 and leader.hget("fields", "f") == value, "a field's value is as long as a string")
     claim(leader.rpush("jobs", value) == 1 and follower.lpop("jobs") == value, "so is an element of a list")
     claim("COT-3004" in error_of(lambda: leader.sadd("over", value[:3 << 20])), "in the etcd model a member has at most 2 MiB")
