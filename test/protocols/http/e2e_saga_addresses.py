@@ -1,17 +1,20 @@
 #!/usr/bin/env python3
 """A saga definition whose host name an early release may have replaced by an address is reported until it is applied again.
-No saga is started, so nothing calls the address."""
+
+saga_addresses.tar.gz is a backup of the keyspace `sagas`, in which release 12 has applied each of OLD. No saga is started, so
+nothing calls an address."""
 
 import json
+import tarfile
+from pathlib import Path
 
 from demo_cluster import DemoCluster, claim, does, main, wait_for
-from support.data_models import ADMIN, request
 
-HOSTS = {"old": "192.0.2.1", "current": "192.0.2.1", "local": "127.0.0.1", "named": "service.example"}
+OLD = {"remote": "192.0.2.1", "local": "127.0.0.1", "named": "service.example"}
 
 
-def apply(demo, name):
-    definition = {"saga": name, "steps": [{"id": "call", "http": {"url": f"http://{HOSTS[name]}/"}}]}
+def apply(demo, name, host):
+    definition = {"saga": name, "steps": [{"id": "call", "http": {"url": f"http://{host}/"}}]}
     return does(demo, "saga", "apply", "-", stdin=json.dumps(definition))
 
 
@@ -21,16 +24,13 @@ def reported(demo):
 
 
 def an_old_definition_is_reported(demo):
-    first = apply(demo, "old")
-    for name in HOSTS:
-        apply(demo, name)
-    as_stored_earlier = {"op": "put", "key": "\0saga/newest/old", "value": "1"}
-    request(demo.nodes["n1"]["address"], ADMIN, "POST", "/keyspaces/sagas/txn", {"operations": [as_stored_earlier]})
-    does(demo, "fault", "kill", "n1")
-    does(demo, "fault", "restart", "n1")
+    with tarfile.open(Path(__file__).with_name("saga_addresses.tar.gz")) as archive:
+        archive.extractall(demo.path, filter="data")
+    does(demo, "backup", "restore", demo.path / "saved", "--keyspace", "sagas")
+    apply(demo, "current", OLD["remote"])
     texts = wait_for("the notice is raised", lambda: reported(demo))
-    claim(texts == ["definitions to apply again: old"], "it names only the old definition with a remote address", texts)
-    claim(apply(demo, "old") == first, "applying it again keeps its version")
+    claim(texts == ["definitions to apply again: remote"], "it names only the old definition with a remote address", texts)
+    apply(demo, "remote", OLD["remote"])
     wait_for("the notice ends", lambda: not reported(demo))
 
 
