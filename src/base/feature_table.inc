@@ -8,3 +8,4 @@ COT_FEATURE(kNewUserNames, 13)  // users record that they got their names from t
 COT_FEATURE(kSqlPublicConnect, 13)  // roles and databases are marked for PUBLIC's default CONNECT
 COT_FEATURE(kClosedToRedisPatterns, 13)  // keyspaces that may hold etcd's keys are marked
 COT_FEATURE(kNodeKeys, 13)  // the map has each node's public key, which its connections prove
+COT_FEATURE(kCqlCheckedEntries, 13)  // a CQL schema says that its indexes and views miss no rows
