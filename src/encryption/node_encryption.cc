@@ -24,7 +24,7 @@ constexpr Duration kKeyFileCheckInterval = 10s;
 }  // namespace
 
 std::string_view NameOf(EncryptionReport::State state) {
-  constexpr std::array<std::string_view, 3> kNames = {"waiting", "rewriting", "encrypted"};
+  constexpr std::array<std::string_view, 2> kNames = {"rewriting", "encrypted"};
   return kNames.at(static_cast<std::size_t>(state));
 }
 
@@ -57,24 +57,19 @@ Task<Result<std::unique_ptr<NodeEncryption>>> NodeEncryption::Open(runtime::Worl
       new NodeEncryption(disk, NormalPath(data_dir), std::move(source), std::move(masters)));
 }
 
-Task<Status> NodeEncryption::Start(bool allowed, std::function<std::uint64_t()> bytes_per_second) {
+Task<Status> NodeEncryption::Start(std::function<std::uint64_t()> bytes_per_second) {
   bytes_per_second_ = std::move(bytes_per_second);
   // Until the directory was locked, the previous process could change the ring.
   COT_CO_ASSIGN(auto ring, co_await ReadKeyRing(&disk_, data_dir_, first_masters_));
-  allowed_ = allowed || ring.has_value();
   if (ring) {
     const bool new_master = ring->master_fingerprint != FingerprintOf(master_key_);
     keys().SetRing(std::move(*ring));
     if (new_master) COT_CO_TRY(co_await AddDataKey(master_key_));
   }
-  if (allowed_ && !keys().encrypting()) COT_CO_TRY(co_await BeginEncrypting());
+  if (!keys().encrypting()) COT_CO_TRY(co_await BeginEncrypting());
   scope_.Spawn(RunJob());
   if (!source_.file.empty()) scope_.Spawn(WatchKeyFile());
   co_return Ok();
-}
-
-void NodeEncryption::Allow() {
-  if (!std::exchange(allowed_, true)) work_.NotifyAll();
 }
 
 std::uint64_t NodeEncryption::NowSeconds() const {
@@ -134,11 +129,6 @@ Task<Status> NodeEncryption::BeginEncrypting() {
 }
 
 Task<Status> NodeEncryption::RotateLocked() {
-  if (!keys().encrypting()) {
-    co_return Fail(ErrorCode::kUnimplemented,
-                   "Encryption at rest begins when format version 11 is active; see `coterie "
-                   "upgrade status`.");
-  }
   COT_CO_ASSIGN(const MasterKeys masters, co_await LoadMasterKeys(&world_, source_));
   // A source without the key in use is more likely a mistake than a new key.
   COT_CO_TRY(co_await ReadKeyRing(&disk_, data_dir_, masters));
@@ -162,7 +152,6 @@ Task<Status> NodeEncryption::Rotate() {
 
 // A file that is renamed during a walk may be missed, so one clean count is never enough.
 Task<Status> NodeEncryption::RewriteAll(runtime::Job* job) {
-  if (!keys().encrypting()) COT_CO_TRY(co_await BeginEncrypting());
   RewritePass pass({disk_, *job, progress_, bytes_per_second_});
   std::ignore = co_await pass.Count();  // the next walk meets the same errors
   do {
@@ -181,7 +170,7 @@ Task<Status> NodeEncryption::RewriteAll(runtime::Job* job) {
 
 Task<void> NodeEncryption::RunJob() {
   for (;;) {
-    while (!allowed_ || IsComplete()) co_await work_.Wait();
+    while (IsComplete()) co_await work_.Wait();
     runtime::Job job(world_,
                      {.kind = runtime::JobKind::kBackfill, .subject = "encryption at rest"});
     while (!IsComplete()) {

@@ -21,13 +21,12 @@ namespace coterie::encryption {
 
 struct EncryptionReport {
   enum class State : std::uint8_t {
-    kWaiting,    ///< for the cluster's format version; files are written in plain text
     kRewriting,  ///< new data has the current key, and older files are being rewritten
     kEncrypted,  ///< all files have the current key
   };
-  State state = State::kWaiting;
+  State state = State::kRewriting;
   std::string master_key;  ///< its fingerprint
-  std::string data_key;    ///< its ID; empty while waiting
+  std::string data_key;    ///< its ID
   std::uint64_t data_key_age_s = 0;
   RewriteProgress progress;
   unsigned percent = 0;  ///< 100 only with kEncrypted
@@ -48,14 +47,12 @@ class NodeEncryption {
   const std::shared_ptr<NodeFiles>& files() const { return disk_.files(); }
 
   /// Requires: the data directory is locked, and `files` knows all chunk directories. Rotates the
-  /// keys if the first master key is new. Without a key ring, it begins to encrypt if `allowed`.
+  /// keys if the first master key is new. Without a key ring, it begins to encrypt.
   /// `bytes_per_second` limits the rewriting. Errors: as Open; kDiskFull.
-  runtime::Task<Status> Start(bool allowed, std::function<std::uint64_t()> bytes_per_second);
-  /// The cluster's format version now allows encrypted files.
-  void Allow();
+  runtime::Task<Status> Start(std::function<std::uint64_t()> bytes_per_second);
 
   /// Loads the master keys again, stores the ring under the first with a new data key, and starts
-  /// to rewrite all files. Errors: as Start; kUnimplemented while it is not allowed; kTooLarge.
+  /// to rewrite all files. Errors: as Start; kTooLarge.
   runtime::Task<Status> Rotate();
 
   EncryptionReport report() const;
@@ -83,7 +80,6 @@ class NodeEncryption {
   const KeySource source_;
   const MasterKeys first_masters_;  // as loaded at the start
   std::string master_key_;          // that the ring is stored under
-  bool allowed_ = false;
   std::function<std::uint64_t()> bytes_per_second_;
   RewriteProgress progress_;
   std::string error_;

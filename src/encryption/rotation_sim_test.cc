@@ -152,7 +152,7 @@ class RotatingNode {
     tasks.Spawn(Report(ReplaceState(world)));
     tasks.Spawn(Report(TurnOverChunks(world)));
     if (has_key_) {
-      COT_CO_TRY(co_await encryption->Start(true, [] { return std::uint64_t{1} << 30U; }));
+      COT_CO_TRY(co_await encryption->Start([] { return std::uint64_t{1} << 30U; }));
       encryption_ = encryption.get();
       if (rotates_) tasks.Spawn(Report(RotateKeys(world)));
     }

@@ -1,34 +1,12 @@
 #include "server/encryption_setup.h"
 
-#include <algorithm>
-#include <cstdint>
 #include <utility>
 
-#include "base/feature.h"
-#include "node/host/join.h"
 #include "storage/chunks/directories.h"
 
 namespace coterie::server {
 
 using runtime::Task;
-
-namespace {
-
-/// The active format version, as far as a node can know it before it serves.
-Task<Result<std::uint32_t>> VersionAtStart(node::Node* node) {
-  const node::NodeConfig& config = node->config();
-  const placement::ClusterMapPtr map = node->control().map();
-  if (map->version != 0) co_return map->active_version;
-  COT_CO_ASSIGN(const placement::ClusterMap book,
-                co_await node::ReadBook(node->world().disk(), config.data_dir));
-  if (book.version != 0 || node->incarnation() > 1) co_return book.active_version;
-  // A new cluster takes writes before its version is raised, and has no release to go back to.
-  if (config.hold_version == 0) co_return config.version;
-  co_return static_cast<std::uint32_t>(
-      std::min<std::uint64_t>(config.hold_version, config.version));
-}
-
-}  // namespace
 
 Task<Result<std::unique_ptr<encryption::NodeEncryption>>> OpenEncryption(
     runtime::World* world, const node::NodeConfig* config) {
@@ -48,9 +26,15 @@ Task<Status> StartEncryption(encryption::NodeEncryption* encryption, node::Node*
   for (const std::string& directory : former_chunk_directories) {
     encryption->files()->keys.AddChunkDirectory(directory);
   }
-  COT_CO_ASSIGN(const std::uint32_t version, co_await VersionAtStart(node));
-  co_return co_await encryption->Start(HasFeature(version, Feature::kEncryptionAtRest),
-                                       [node] { return node->config().move_rate; });
+  // Until its version has risen, a node can go back to its old release, and those before version 11
+  // cannot read encrypted files. An encrypted node may have such a map while it replays the log.
+  const placement::ClusterMapPtr map = node->control().map();
+  if (map->version != 0 && map->active_version < 11 && !encryption->files()->keys.encrypting()) {
+    co_return Fail(ErrorCode::kInvalidConfig,
+                   "This node's data is too old to be encrypted. Upgrade the cluster without "
+                   "encryption_key_file and encryption_key_command, and then add the key.");
+  }
+  co_return co_await encryption->Start([node] { return node->config().move_rate; });
 }
 
 runtime::NewGround WithEncryption(runtime::NewGround grounds,

@@ -48,11 +48,13 @@ class RocksEncryptionTest : public ::testing::Test {
     if (with_key) {
       encryption_ =
           Await(encryption::NodeEncryption::Open(world_.get(), dir_, {dir_ + "/key", ""})).value();
-      ASSERT_TRUE(Await(encryption_->Start(false, [] { return std::uint64_t{1} << 40U; })));
     }
     const EngineFactory factory = RocksEngineFactory(
         {.memory_bytes = 1U << 20U, .memtable_bytes = 256U << 10U, .files_max = 3});
     engine_ = Await(factory(*world_, dir_ + "/streams-large")).value();
+  }
+  void StartRewriting() {
+    ASSERT_TRUE(Await(encryption_->Start([] { return std::uint64_t{1} << 40U; })));
   }
   runtime::Task<bool> Wait() {
     co_await runtime::Sleep(world_->executor(), 1ms);
@@ -143,7 +145,7 @@ TEST_F(RocksEncryptionTest, IsTurnedOnAndRotatedWhileTheEngineWorks) {
   for (const char* kind : {".sst", ".blob", "MANIFEST"})
     EXPECT_TRUE(marked.contains(kind)) << marked;
 
-  encryption_->Allow();
+  StartRewriting();
   ASSERT_NO_FATAL_FAILURE(AwaitRewriting());
   ExpectAllEncrypted();
   for (int round = 0; round < 2; ++round) {
@@ -153,6 +155,7 @@ TEST_F(RocksEncryptionTest, IsTurnedOnAndRotatedWhileTheEngineWorks) {
     EXPECT_EQ(world_->conditions().critical(), nullptr);
     Stop();
     Start(/*with_key=*/true);
+    StartRewriting();
     ExpectModel();
   }
 }

@@ -93,7 +93,7 @@ int RunEncryptionAction(const EncryptionOptions& options, bool rotate) {
     answers = AskAboutEncryption(*nodes, /*rotate=*/false);
   }
   const int code = PrintEncryption(*nodes, answers, options.format);
-  const bool unencrypted = options.wait && (any_is("off") || any_is("waiting"));
+  const bool unencrypted = options.wait && any_is("off");
   return code == kExitOk && unencrypted ? int{kExitCheckFailed} : code;
 }
 
