@@ -10,12 +10,10 @@
 #include "backup/effects.h"
 #include "backup/generations.h"
 #include "backup/grace_holds.h"
-#include "backup/redis_packs.h"
 #include "backup/source_version.h"
 #include "backup/stream_archive.h"
 #include "backup/writer.h"
 #include "base/coding.h"
-#include "base/feature.h"
 #include "client/keyspace_view.h"
 #include "clock/wall_interval.h"
 #include "keyspace/events.h"
@@ -112,7 +110,6 @@ struct BackupArchive::Followed {
   std::vector<BackupPart> changes;
   std::optional<PartWriter> file;  // of what is not durable yet
   std::uint64_t file_bytes = 0;
-  bool redis_packs = false;
   EffectsWatch effects;
   std::uint64_t kept_ms = 0;             // `archived` at the last Keep; 0: there was none
   std::uint64_t begun_at = kAllHistory;  // what it needs until then
@@ -151,7 +148,7 @@ BackupArchive::Followed& BackupArchive::Start(const Json& declared, bool require
 
 Status BackupArchive::Add(const std::vector<std::string>& keyspaces) {
   whole_ = keyspaces.empty();
-  CheckCluster();
+  if (CheckCluster()) COT_TRY(RecordSourceVersion(copy_.cluster, backup_.manifest));
   if (write_error_) return std::unexpected(*write_error_);
   for (const std::string& name : keyspaces) {
     const BackedUpKeyspace* const keyspace = backup_.manifest.Find(name);
@@ -214,9 +211,7 @@ void BackupArchive::AfterCopy(const BackedUpKeyspace& keyspace) {
   // Internal records are of use only if no window lacks them.
   const bool has_internal =
       one.model == ArchiveModel::kKeys && one.declared["partition"].Text() == "range";
-  if (has_internal && !version_12_) CheckCluster();
-  if (has_internal && keyspace.archived.at_ms == 0 && version_12_)
-    one.cursor = node::backup::kCursorWithInternal;
+  if (has_internal && keyspace.archived.at_ms == 0) one.cursor = node::backup::kCursorWithInternal;
 }
 
 bool BackupArchive::CheckCluster() {
@@ -224,8 +219,7 @@ bool BackupArchive::CheckCluster() {
       AskCluster(copy_.cluster, {.method = "GET", .path = "/status"}, kVersionTimeout);
   if (!status) return false;
   const auto version = static_cast<std::uint32_t>((*status)["active_version"].Int());
-  version_12_ = version_12_ || HasFeature(version, Feature::kHistoryHolds);
-  version_ = std::max(version_, version);
+  backup_.manifest.source_version = std::max(backup_.manifest.source_version, version);
   if (!(*status)["encryption"].IsNull() && backup_.key().secret.empty()) {
     write_error_ = Error{ErrorCode::kInvalidArgument, Outcome::kNotApplied,
                          "The cluster encrypts its data, so an archive must be encrypted too. "
@@ -426,7 +420,6 @@ Status BackupArchive::Take(Followed& one, const storage::BackupRecord& record) {
       return Write(one, {.kind = BackupKind::kLogRow, .bytes = record.bytes});
     one.state.Add(std::string(key), record);
   } else {
-    one.redis_packs = one.redis_packs || (HasRedisModel(one.declared) && IsPackedRedisKey(record));
     one.effects.Take(record);
     return Write(one, record);
   }
@@ -478,11 +471,8 @@ Status BackupArchive::Keep() {
       keyspace->changes.push_back(one->changes[i]);
     keyspace->archived = one->archived;
     keyspace->cursor = one->cursor;
-    if (one->redis_packs) MarkRedisPacks(keyspace->declared);
     if (one->cursor == node::backup::kCursorWithInternal)
       keyspace->declared.Replace("archives_internal", true);
-    if (!version_12_) continue;
-    RecordVersionOfKeyspace(version_, keyspace->declared);
     COT_TRY(IndexArchive(backup_.places(), backup_.dir(), manifest, backup_.key(), *keyspace));
   }
   COT_TRY(WriteManifest(backup_.places(), backup_.dir(), manifest, backup_.key()));
@@ -504,7 +494,7 @@ Status BackupArchive::Keep() {
 // A schedule takes another backup instead, and `backup create` adds what an incomplete one lacks.
 bool BackupArchive::WillAdopt(const Json& declared) const {
   const BackupManifest& manifest = backup_.manifest;
-  if (!version_12_ || !tag_.empty() || !BelongsInArchive(declared)) return false;
+  if (!tag_.empty() || !BelongsInArchive(declared)) return false;
   const std::string& name = declared["name"].Text();
   const BackedUpKeyspace* const former = manifest.Find(name);
   if (former == nullptr) return whole_ && manifest.complete && !manifest.settings.IsNull();
@@ -514,7 +504,7 @@ bool BackupArchive::WillAdopt(const Json& declared) const {
 
 // After a failure, the history ends early or has a gap, and a restore says so.
 void BackupArchive::FollowUsers(bool copies) {
-  if (!version_12_ || write_error_ || (!copies && MonotonicNow() < follow_users_at_)) return;
+  if (write_error_ || (!copies && MonotonicNow() < follow_users_at_)) return;
   const Status recorded =
       cluster_changes_.RecordUsers(backup_.manifest, copies, [this] { return NowMs(); });
   // A control keyspace without a quorum must not slow down every round.
@@ -522,7 +512,7 @@ void BackupArchive::FollowUsers(bool copies) {
 }
 
 void BackupArchive::FollowCluster() {
-  if (!version_12_ || write_error_) return;
+  if (write_error_) return;
   const std::uint64_t now_ms = NowMs();
   for (const auto& one : followed_) {
     // The cluster map alone does not tell a CQL keyspace that was created again from a split one.

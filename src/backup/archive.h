@@ -74,7 +74,7 @@ class BackupArchive {
   Status EndFile(Followed& one);
   /// Returns the error if it ends the archive of all keyspaces.
   Status NoteFailure(Followed& one, Error error);
-  /// Learns the cluster's version. False: no node responds. If it is not the backup's cluster,
+  /// Records the cluster's version. False: no node responds. If it is not the backup's cluster,
   /// nothing is written any more.
   bool CheckCluster();
   void FollowCluster();
@@ -88,9 +88,7 @@ class BackupArchive {
   const std::string tag_;
   ArchiveHolds holds_;
   ClusterChanges cluster_changes_;
-  bool whole_ = true;        // no keyspaces were named
-  bool version_12_ = false;    // until then, the files stay readable by version 11
-  std::uint32_t version_ = 0;  // the highest active one that was seen
+  bool whole_ = true;  // no keyspaces were named
   bool stopping_ = false;
   bool cluster_error_reported_ = false;
   std::string copying_;               // the keyspace that is being copied, if it has a hold

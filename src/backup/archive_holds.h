@@ -9,8 +9,8 @@
 
 namespace coterie::cli {
 
-/// The history holds of one backup's archive. Nothing here fails: without a hold, as in a cluster
-/// of version 11, an archive must stay within each keyspace's own history. Everything blocks.
+/// The history holds of one backup's archive. Nothing here fails: without a hold, an archive must
+/// stay within each keyspace's own history. Everything blocks.
 class ArchiveHolds {
  public:
   /// `cluster` outlives it.

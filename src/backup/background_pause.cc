@@ -25,17 +25,8 @@ AdminRequest MarkRequest(const std::string& keyspace, const char* step) {
 }  // namespace
 
 Status BackgroundPause::Add(const std::string& keyspace) {
-  if (!supported_ || keyspaces_.contains(keyspace)) return Ok();
+  if (keyspaces_.contains(keyspace)) return Ok();
   const Result<Json> marked = AskCluster(cluster_, MarkRequest(keyspace, "begin"), kChangePatience);
-  // A node of an earlier release takes the request for a malformed block.
-  if (!marked && (marked.error().code == ErrorCode::kUnimplemented ||
-                  marked.error().code == ErrorCode::kInvalidArgument)) {
-    supported_ = false;
-    fmt::print(stderr,
-               "Warning: until all nodes are upgraded, background work such as expiry "
-               "goes on during a restore.\n");
-    return Ok();
-  }
   if (keyspaces_.empty()) renew_at_ = MonotonicNow() + kRenewMarksEvery;
   keyspaces_.insert(keyspace);  // also after an error, whose outcome may be unknown
   if (!marked) return std::unexpected(marked.error());

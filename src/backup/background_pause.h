@@ -18,8 +18,7 @@ class BackgroundPause {
   BackgroundPause(const BackgroundPause&) = delete;
   ~BackgroundPause() { End(); }
 
-  /// Every reachable node knows of the pause when this returns. A cluster that is too old for it
-  /// gets a warning. Errors: as AskCluster.
+  /// Every reachable node knows of the pause when this returns. Errors: as AskCluster.
   Status Add(const std::string& keyspace);
   /// A keyspace's mark goes with it when it is renamed or dropped. These send no request.
   void Adopt(const std::string& keyspace) { keyspaces_.insert(keyspace); }
@@ -32,7 +31,6 @@ class BackgroundPause {
   const ClusterChoice& cluster_;
   std::set<std::string> keyspaces_;
   Instant renew_at_{};
-  bool supported_ = true;
 };
 
 }  // namespace coterie::cli

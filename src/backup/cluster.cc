@@ -102,12 +102,11 @@ Result<std::string> RestoreSchedules(const ClusterChoice& cluster, const Json& b
 
 }  // namespace
 
-Result<Json> CopyUsersFor(const ClusterChoice& cluster, const BackupManifest& manifest) {
+Result<Json> CopyUsersFor(const ClusterChoice& cluster, BackupManifest& manifest) {
   Json what = Json::Object();
   what.Set("do", "copy").Set("passwords", manifest.salt.empty() ? "no" : "yes");
   COT_ASSIGN(Json users, AskCluster(cluster, Post("/users", what), kChangePatience));
-  COT_ASSIGN(const std::uint32_t version, ActiveVersionOf(cluster));
-  RecordVersionOfUsers(version, users);
+  COT_TRY(RecordSourceVersion(cluster, manifest));
   return users;
 }
 

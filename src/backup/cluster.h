@@ -17,7 +17,7 @@ namespace coterie::cli {
 Status CopyCluster(const ClusterChoice& cluster, BackupManifest& manifest);
 
 /// The cluster's users, as `manifest` would store them. Errors: as AskCluster.
-Result<Json> CopyUsersFor(const ClusterChoice& cluster, const BackupManifest& manifest);
+Result<Json> CopyUsersFor(const ClusterChoice& cluster, BackupManifest& manifest);
 
 /// "3 users and 1 role, without passwords; 4 settings"; "": it has none of that.
 std::string ClusterText(const BackupManifest& manifest);

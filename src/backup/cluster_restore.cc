@@ -12,7 +12,6 @@
 #include "backup/past.h"
 #include "backup/restore_access.h"
 #include "backup/restore_journal.h"
-#include "backup/source_version.h"
 #include "backup/sql_repair.h"
 #include "backup/user_history.h"
 #include "client/process.h"
@@ -61,17 +60,10 @@ class ClusterRestore {
     resumes_ = known && !repeats;
     if (!resumes_) {
       plan_ = PlanClusterRestore(backup_.manifest, options_.goal, times);
-      journal_ = {.run = journal_.run,
-                  .plan = plan_.id,
-                  .times = times,
-                  .begun_s = DateNow(),
-                  .supported = journal_.supported};
+      journal_ = {.run = journal_.run, .plan = plan_.id, .times = times, .begun_s = DateNow()};
     }
-    for (const ClusterRestorePlan::Step& step : plan_.steps)
-      COT_TRY(CheckVersionOfKeyspace(spec_.cluster, step.keyspace->declared));
     COT_TRY(PlanEffects());
     COT_TRY(PlanUsers());
-    COT_TRY(CheckVersionOfUsers(spec_.cluster, plan_.cluster.users));
     if (plan_.cluster.settings.IsNull())
       plan_.shortfalls.emplace_back("The backup has no settings.");
     if (plan_.cluster.users.IsNull()) plan_.shortfalls.emplace_back("The backup has no users.");
@@ -86,7 +78,6 @@ class ClusterRestore {
                  "left out.\n",
                  TimeText(times.limit_ms));
     }
-    if (!journal_.supported) Say("Before cluster version 12, a restore cannot be resumed.\n");
     return CheckAccess();
   }
 
@@ -101,7 +92,7 @@ class ClusterRestore {
     done.error().outcome = Outcome::kUnknown;  // "not applied" would deny the earlier steps
     fmt::print(stderr, "{} of {} keyspaces are restored.\n", journal_.steps_done,
                plan_.steps.size());
-    if (!journal_.supported || journal_.stage != Stage::kKeyspaces) return done;
+    if (journal_.stage != Stage::kKeyspaces) return done;
     // A saga that found one of its keyspaces missing would fail for good.
     for (const std::string& name : restored_ranges_) spec_.pause.Forget(name);
     // The relay of a database that is yet to be replaced would write to its restored destinations.
@@ -205,7 +196,6 @@ class ClusterRestore {
   }
 
   bool IsSuperseded() const {
-    if (!journal_.supported) return false;
     const Result<RestoreJournal> stored = ReadRestoreJournal(spec_.cluster);
     return stored && stored->run > journal_.run;
   }
@@ -298,7 +288,7 @@ class ClusterRestore {
   Status FillNext(const Step& step, const Json* there) {
     const BackedUpKeyspace& from = *step.keyspace;
     RestoreSpec spec = spec_;
-    spec.erase_main = spec.replace && journal_.supported;
+    spec.erase_main = spec.replace;
     spec.before_swap = [this, &from](std::int64_t shard) -> Status {
       COT_TRY(RestoreAccessOf(from, /*narrow=*/true));
       journal_.staged_shard = shard;
@@ -321,13 +311,8 @@ class ClusterRestore {
       SayKept(from.name);
       return spec_.pause.Add(from.name);
     }
-    if ((written || code == ErrorCode::kBeingRestored) && !erases && from.name == "main") {
-      fmt::print(
-          stderr, "{}\n",
-          journal_.supported
-              ? "Add --replace to discard what 'main' holds."
-              : "Restore into a new cluster, and keep etcd's clients away until 'main' is back.");
-    }
+    if ((written || code == ErrorCode::kBeingRestored) && !erases && from.name == "main")
+      fmt::print(stderr, "Add --replace to discard what 'main' holds.\n");
     // A client has written to it, so only --replace may discard it.
     if (journal_.filling && (written || code == ErrorCode::kDamagedBackup)) {
       journal_.filling = false;
@@ -370,11 +355,11 @@ class ClusterRestore {
       Say(text);
       return Ok();
     }
-    const bool raises = journal_.supported && !options_.keep_revisions;
-    COT_ASSIGN(const std::string text, RestoreUpTo(spec, session_, backup_, *step.keyspace,
-                                                   {.until = {0, step.until_ms},
-                                                    .scratch = options_.scratch,
-                                                    .revision_date_s = raises ? date_s : 0}));
+    COT_ASSIGN(const std::string text,
+               RestoreUpTo(spec, session_, backup_, *step.keyspace,
+                           {.until = {0, step.until_ms},
+                            .scratch = options_.scratch,
+                            .revision_date_s = options_.keep_revisions ? 0 : date_s}));
     Say(text);
     return Ok();
   }

@@ -14,7 +14,6 @@
 #include "backup/generations.h"
 #include "backup/object_audit.h"
 #include "backup/part_sink.h"
-#include "backup/redis_packs.h"
 #include "backup/stream_archive.h"
 #include "base/coding.h"
 #include "client/keyspace_view.h"
@@ -213,8 +212,6 @@ class KeyspaceCopy {
     if (spec_.to == nullptr) return Ok();
     auto& sink = open_.back().sink;
     sink = std::make_unique<PartSink>(*spec_.to, spec_.base, keyspace_.name, part);
-    if (sink->patcher() != nullptr && HasSharedBlobs(spec_.base.saved->declared))
-      MarkSharedBlobs(keyspace_.declared);
     return NoteWrite(sink->Begin());
   }
 
@@ -224,10 +221,7 @@ class KeyspaceCopy {
     if (spec_.copy.take_block) COT_TRY(spec_.copy.take_block(bytes));
     storage::BackupDigest digest;
     std::string_view records = block.records;
-    const bool seeks_packs =
-        open.sink && HasRedisModel(keyspace_.declared) && !HasRedisPacks(keyspace_.declared);
     while (const auto record = storage::NextRecord(records)) {
-      if (seeks_packs && IsPackedRedisKey(*record)) MarkRedisPacks(keyspace_.declared);
       if (keyspace_.name == keyspace::kFilesKeyspace) NoteFileRow(*record);
       if (patcher != nullptr) {
         COT_TRY(patcher->Add(*record));
@@ -252,11 +246,10 @@ class KeyspaceCopy {
   }
 
   void NoteFileRow(const storage::BackupRecord& record) {
-    if (record.kind != storage::BackupKind::kItem) return;
+    if (spec_.audit == nullptr || record.kind != storage::BackupKind::kItem) return;
     std::string_view value = record.bytes;
     const std::string_view key = GetLengthPrefixed(value).value_or("");
-    if (IsReferenceRow(key)) MarkSharedBlobs(keyspace_.declared);
-    if (spec_.audit != nullptr) spec_.audit->Add(key, value);
+    spec_.audit->Add(key, value);
   }
 
   Status Close(OpenPart& open) {
@@ -292,9 +285,6 @@ Result<BackupMoment> CopyChanges(const BackupCopy& copy, const BackupSource& pla
     query += "&resumable=1&shards=" + place.shards;
   if (from.skip_unreadable) query += "&skip_unreadable=1";
   COT_ASSIGN(CutReader reader, CutReader::Begin(copy, place, keyspace, query, from.cursor));
-  if (static_cast<std::uint64_t>(reader.cut()["since"].Int()) != from.since) {
-    return Fail(ErrorCode::kUnimplemented, place.name + " runs an older version.");
-  }
   const auto identity = static_cast<std::uint64_t>(reader.cut()["identity"].Int());
   if (identity != 0 && from.identity != 0 && identity != from.identity) {
     reader.End();

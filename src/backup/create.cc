@@ -72,7 +72,8 @@ Result<std::vector<BackupManifest::Earlier>> Needed(const BackupSpec& spec, Back
 /// The backup to go on with: a new one, or one that was cut short. Errors: kNotEmpty, those of the
 /// earlier one.
 Result<std::unique_ptr<OpenBackup>> BeginIn(const BackupSpec& spec, BackupPlaces& places,
-                                            Random& random, const std::string& cluster) {
+                                            Random& random, const std::string& cluster,
+                                            std::uint32_t version) {
   const std::string& dir = spec.dir;
   const BackupKey& key = spec.key;
   COT_ASSIGN(auto needed, Needed(spec, places, cluster));
@@ -101,7 +102,8 @@ Result<std::unique_ptr<OpenBackup>> BeginIn(const BackupSpec& spec, BackupPlaces
                        .note = {},
                        .since = std::move(needed),
                        .salt = key.secret.empty() ? "" : salt,
-                       .keyspaces = {}};
+                       .keyspaces = {},
+                       .source_version = version};
   COT_TRY(WriteManifest(places, dir, fresh, key));
   return std::make_unique<OpenBackup>(places, dir, key, std::move(fresh));
 }
@@ -210,23 +212,6 @@ void NoteFullReads(const BackupManifest& manifest) {
              Listed(untracked));
 }
 
-/// 0 if the node has not responded.
-std::uint32_t ReportedVersionOf(const NodeView& node) {
-  return node.report ? static_cast<std::uint32_t>(node.report->raw["active_version"].Int()) : 0;
-}
-
-bool AllowsSegments(const NodeView& node) {
-  return HasFeature(ReportedVersionOf(node), Feature::kHistoryHolds);
-}
-
-bool AllowsEffects(const NodeView& node) {
-  return HasFeature(ReportedVersionOf(node), Feature::kSqlEffects);
-}
-
-bool AllowsErasure(const NodeView& node) {
-  return HasFeature(ReportedVersionOf(node), Feature::kErasableEventKeys);
-}
-
 Status RecordAuthentication(const ClusterChoice& cluster, BackupManifest& manifest) {
   manifest.authentication_unknown = false;
   if (manifest.authentication) return Ok();
@@ -252,16 +237,8 @@ Status CopyClusterAtEnd(const BackupSpec& spec, AdminSession& session, BackupMan
   return AppendUserState(manifest, manifest.users, {sent_ms, received_ms});
 }
 
-/// Asks again, since the version may have risen during the copy.
-Status RecordVersionOfKeyspaces(const ClusterChoice& cluster, BackupManifest& manifest) {
-  COT_ASSIGN(const std::uint32_t version, ActiveVersionOf(cluster));
-  for (BackedUpKeyspace& keyspace : manifest.keyspaces)
-    RecordVersionOfKeyspace(version, keyspace.declared);
-  return Ok();
-}
-
 /// Tells every node that responds, for its metric of backup age. The backup is complete whether or
-/// not this succeeds. The request ends a cut that does not exist, so an older node ignores it.
+/// not this succeeds.
 void ReportCompleted(const std::vector<NodeView>& nodes, const BackupManifest& manifest) {
   const std::int64_t age_s = std::max<std::int64_t>(DateNow() - manifest.begun_s, 0);
   for (const BackedUpKeyspace& keyspace : manifest.keyspaces) {
@@ -295,17 +272,19 @@ Result<BackupManifest> CreateBackup(const BackupSpec& spec, AdminSession& sessio
                                     BackupPlaces& places) {
   COT_ASSIGN(const std::vector<NodeView> nodes, FindNodesWithRetry(spec.cluster, kReadPatience));
   COT_ASSIGN(const Json map, NewestMap(spec.cluster, "/keyspaces", kReadPatience));
+  COT_ASSIGN(const std::uint32_t version, SupportedVersionOf(spec.cluster));
   COT_ASSIGN(std::vector<Json> keyspaces, Chosen(spec.keyspaces, map));
   COT_TRY(CheckBackupKey(nodes, spec.key));
   std::string cluster;
   for (const NodeView& node : nodes) {
     if (node.report) cluster = node.report->cluster;
   }
-  COT_ASSIGN(const auto backup, BeginIn(spec, places, session.world().random(), cluster));
-  if (std::ranges::any_of(nodes, AllowsSegments)) backup->segment_bytes = kSegmentBytes;
+  COT_ASSIGN(const auto backup, BeginIn(spec, places, session.world().random(), cluster, version));
+  backup->segment_bytes = kSegmentBytes;
   BackupManifest& manifest = backup->manifest;
+  manifest.source_version = std::max(manifest.source_version, version);
   if (manifest.keyspaces.empty())
-    manifest.erasable_keys = std::ranges::any_of(nodes, AllowsErasure);
+    manifest.erasable_keys = HasFeature(version, Feature::kErasableEventKeys);
   COT_TRY(RecordAuthentication(spec.cluster, manifest));  // also for a backup that is interrupted
   COT_TRY(BeginUserHistory(spec, session, manifest));
   if (spec.keyspaces.empty()) {
@@ -321,13 +300,12 @@ Result<BackupManifest> CreateBackup(const BackupSpec& spec, AdminSession& sessio
     effects.HoldHistory();
     if (tell) tell(keyspace);
   };
-  const bool may_have_effects = std::ranges::any_of(nodes, AllowsEffects);
-  if (may_have_effects) COT_TRY(effects.Begin(keyspaces));
+  COT_TRY(effects.Begin(keyspaces));
   COT_ASSIGN(const auto unreadable,
              CopyKeyspaces(spec, copy, keyspaces, map["version"].Int(), *backup));
-  if (may_have_effects) effects.FindNewUsers();
+  effects.FindNewUsers();
   COT_TRY(effects.Archive());
-  COT_TRY(RecordVersionOfKeyspaces(spec.cluster, manifest));
+  COT_TRY(RecordSourceVersion(spec.cluster, manifest));  // it may have risen during the copy
   COT_TRY(spec.keyspaces.empty() ? CopyClusterAtEnd(spec, session, manifest)
                                  : RecordAuthentication(spec.cluster, manifest));
   for (const BackupManifest::Unreadable& keyspace : unreadable) {

@@ -13,15 +13,13 @@ constexpr Duration kHoldRequestTimeout = 5s;
 constexpr Duration kGraceRenewalInterval = 60s;
 }  // namespace
 
-// The request also ends a cut that does not exist, so an older node ignores it.
 bool SendHold(const ClusterChoice& cluster, const std::string& keyspace, std::string_view name,
               const std::string& query) {
-  const Result<Json> done =
-      AskCluster(cluster,
-                 {.method = "POST",
-                  .path = fmt::format("/keyspaces/{}/backup", keyspace),
-                  .query = fmt::format("cut=0&end=1&hold={}&{}", name, query)},
-                 kHoldRequestTimeout);
+  const Result<Json> done = AskCluster(cluster,
+                                       {.method = "POST",
+                                        .path = fmt::format("/keyspaces/{}/backup", keyspace),
+                                        .query = fmt::format("hold={}&{}", name, query)},
+                                       kHoldRequestTimeout);
   return done || done.error().code == ErrorCode::kNoKeyspace;
 }
 

@@ -7,14 +7,9 @@
 #include <span>
 #include <utility>
 
-#include "backup/effects.h"
-#include "backup/generations.h"
-#include "backup/object_audit.h"
 #include "backup/place.h"
-#include "backup/redis_packs.h"
 #include "base/coding.h"
 #include "base/text.h"
-#include "client/placement_view.h"
 #include "client/process.h"
 #include "keyspace/files.h"
 #include "keyspace/traits.h"
@@ -25,14 +20,11 @@ namespace coterie::cli {
 
 namespace {
 
-constexpr int kFirstFormat = 1;  // blocks as nodes give them, one after another
-constexpr int kFormat = 2;       // frames (frame.h)
-/// The same with unreadable keyspaces, shared blobs, the Redis model or placements. Older releases
-/// would restore it wrongly without a word, so they must refuse it.
-constexpr int kFormatWithUnreadable = 3;
-/// With linked parts, archive indexes, archived internal records, generations or packed Redis
-/// collections, which version 11 would misread.
+// A release refuses a higher format than it knows, so each format version has one of its own.
+constexpr int kFirstFormat = 1;  // blocks without frames (frame.h)
 constexpr int kFormatOfVersion12 = 4;
+constexpr int kFormatOfVersion13 = 5;
+constexpr const char* kSourceVersion = "source_version";
 /// Archive files that one index file lists.
 constexpr std::size_t kIndexEntries = 256;
 constexpr std::string_view kManifest = "/manifest.json";
@@ -109,22 +101,20 @@ void ReadArchive(const Json& item, BackedUpKeyspace& keyspace) {
 }
 
 int FormatOf(const BackupManifest& manifest) {
-  for (const BackedUpKeyspace& keyspace : manifest.keyspaces) {
-    if (std::ranges::any_of(keyspace.parts, &BackupPart::linked)) return kFormatOfVersion12;
-    if (HasRedisPacks(keyspace.declared) || HasEffects(keyspace.declared))
-      return kFormatOfVersion12;
-    if (GenerationOf(keyspace.declared) > 1) return kFormatOfVersion12;
-    if (keyspace.indexed != 0 || keyspace.declared["archives_internal"].Bool())
-      return kFormatOfVersion12;
-  }
-  const bool shares =
-      std::ranges::any_of(manifest.keyspaces, HasSharedBlobs, &BackedUpKeyspace::declared);
-  const bool redis =
-      std::ranges::any_of(manifest.keyspaces, HasRedisModel, &BackedUpKeyspace::declared);
-  const bool placed =
-      std::ranges::any_of(manifest.keyspaces, HasPlacement, &BackedUpKeyspace::declared);
-  return manifest.unreadable.empty() && !shares && !redis && !placed ? kFormat
-                                                                     : kFormatWithUnreadable;
+  return manifest.source_version > 12 ? kFormatOfVersion13 : kFormatOfVersion12;
+}
+
+Json WithSourceVersion(Json saved, const BackupManifest& manifest) {
+  if (!saved.IsNull() && manifest.source_version != 0)
+    saved.Replace(kSourceVersion, std::int64_t{manifest.source_version});
+  return saved;
+}
+
+std::uint32_t SourceVersionIn(const Json& document) {
+  std::int64_t version = document["users"][kSourceVersion].Int();
+  for (const Json& item : document["keyspaces"].items())
+    version = std::max(version, item["declared"][kSourceVersion].Int());
+  return static_cast<std::uint32_t>(version);
 }
 
 Json ToJson(const BackupManifest& manifest) {
@@ -137,12 +127,11 @@ Json ToJson(const BackupManifest& manifest) {
     if (ArchiveModelOf(keyspace.declared) == ArchiveModel::kKeys) {
       AddArchive(keyspace, item);
     } else {
-      // Earlier releases would misread such an archive, and do not look for one here.
       Json archive = Json::Object();
       AddArchive(keyspace, archive);
       item.Set("archive", std::move(archive));
     }
-    item.Set("declared", keyspace.declared);
+    item.Set("declared", WithSourceVersion(keyspace.declared, manifest));
     if (!keyspace.warnings.empty()) {
       Json warnings = Json::Array();
       for (const std::string& warning : keyspace.warnings) warnings.Push(warning);
@@ -167,7 +156,7 @@ Json ToJson(const BackupManifest& manifest) {
       .Set("complete", manifest.complete)
       .Set("note", manifest.note)
       .Set("since", std::move(since))
-      .Set("users", manifest.users)
+      .Set("users", WithSourceVersion(manifest.users, manifest))
       .Set("settings", manifest.settings)
       .Set("keyspaces", std::move(keyspaces));
   if (!manifest.unreadable.empty()) document.Set("unreadable", UnreadableJson(manifest));
@@ -198,6 +187,7 @@ BackupManifest ManifestOf(const Json& document) {
     manifest.since.push_back(
         {Number(item["id"].Text()), item["dir"].Text(), item["begun_s"].Int()});
   }
+  manifest.source_version = SourceVersionIn(document);
   manifest.cluster_id = document["cluster_id"].Text();
   manifest.authentication = document["authentication"].Bool();
   manifest.authentication_unknown = document["authentication"].IsNull();
@@ -236,7 +226,7 @@ Result<Json> ReadDocument(BackupPlaces& places, const std::string& dir) {
   Result<Json> document = Json::Parse(*text);
   if (!document) return damaged();
   const std::int64_t format = (*document)["format"].Int();
-  if (format < kFirstFormat || format > kFormatOfVersion12) {
+  if (format < kFirstFormat || format > kFormatOfVersion13) {
     return Fail(ErrorCode::kNewerData, fmt::format("{} was created by a newer version.", dir));
   }
   return document;

@@ -126,6 +126,9 @@ struct BackupManifest {
   std::vector<Json> user_history{};  ///< see user_history.h
   /// Later backups may rewrite its files of `event-keys`, to which none refers (event_keys.h).
   bool erasable_keys = false;
+  /// The highest active format version of the cluster during the backup and its archive; 0: it is
+  /// below 12. Each keyspace's declaration and the users store it, where release 12 checks it.
+  std::uint32_t source_version = 0;
 
   const BackedUpKeyspace* Find(std::string_view keyspace) const;
 };

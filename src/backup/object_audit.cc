@@ -27,14 +27,6 @@ bool IsObjectRow(std::string_view key) {
                              [key](files::Table table) { return IsRowOf(key, table); });
 }
 
-void MarkSharedBlobs(Json& declared) {
-  if (!HasSharedBlobs(declared)) declared.Set("shared_blobs", true);
-}
-
-bool HasSharedBlobs(const Json& declared) { return declared["shared_blobs"].Bool(); }
-
-bool IsReferenceRow(std::string_view key) { return IsRowOf(key, files::Table::kReferences); }
-
 std::string QuotedKey(std::string_view key) {
   std::string text = "'";
   for (const char c : key) {

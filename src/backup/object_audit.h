@@ -38,13 +38,6 @@ class ObjectAudit {
 /// Whether the value of this row of file metadata is a files::Object.
 bool IsObjectRow(std::string_view key);
 
-/// Notes in the declaration of saved file metadata that some of its objects share blobs. A node
-/// before version 11 would delete such a blob with the first of them, so it must not restore it.
-void MarkSharedBlobs(Json& declared);
-bool HasSharedBlobs(const Json& declared);
-/// Whether this row of file metadata is a reference to a shared blob.
-bool IsReferenceRow(std::string_view key);
-
 /// In quotes, with \xNN for each byte that is not printable ASCII.
 std::string QuotedKey(std::string_view key);
 

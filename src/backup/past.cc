@@ -150,7 +150,7 @@ Status CopyPastRecords(PastCopy& copy, BackedUpKeyspace& past) {
     case ArchiveModel::kKeys:
       return CopyPastKeys(copy);
     case ArchiveModel::kFiles:
-      return CopyPastFiles(copy, past.declared, past.warnings);
+      return CopyPastFiles(copy, past.warnings);
     case ArchiveModel::kStreams:
       return copy.cut != nullptr ? CopyStreamsAtCut(copy, past.warnings) : CopyPastStreams(copy);
     case ArchiveModel::kEvents:

@@ -39,11 +39,10 @@ class PastFiles {
     return Ok();
   }
 
-  Status WriteMetadata(Json& declared) {
+  Status WriteMetadata() {
     return MergeWrites(
         copy_.backup, copy_.from, writes_, [&](const BackupRecord& record) -> Status {
           COT_ASSIGN(const BackupRow row, ParseBackupRow(record.bytes));
-          if (IsReferenceRow(row.key)) MarkSharedBlobs(declared);
           if (IsObjectRow(row.key)) {
             COT_ASSIGN(const auto object, files::ParseRow<files::Object>(std::string(row.value)));
             for (const files::Blob& blob : object.blobs()) {
@@ -118,10 +117,10 @@ std::string_view ChunkIdOfRow(std::string_view key) {
                   : std::string_view();
 }
 
-Status CopyPastFiles(PastCopy& copy, Json& declared, std::vector<std::string>& warnings) {
+Status CopyPastFiles(PastCopy& copy, std::vector<std::string>& warnings) {
   PastFiles past(copy);
   COT_TRY(past.ReadWrites());
-  COT_TRY(past.WriteMetadata(declared));
+  COT_TRY(past.WriteMetadata());
   COT_TRY(past.WriteChunks());
   COT_ASSIGN(warnings, past.Warnings());
   return Ok();

@@ -30,7 +30,7 @@ Status CopyPastEvents(PastCopy& copy);
 Status MergeEvents(PastCopy& copy, const StateRows& state, std::uint64_t windows);
 Status CopyPastTables(PastCopy& copy);
 /// `declared` and `warnings` are those of the new backup.
-Status CopyPastFiles(PastCopy& copy, Json& declared, std::vector<std::string>& warnings);
+Status CopyPastFiles(PastCopy& copy, std::vector<std::string>& warnings);
 
 /// Of a chunk's row or one of its cells; "" for any other row of file metadata.
 std::string_view ChunkIdOfRow(std::string_view key);

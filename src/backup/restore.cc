@@ -14,17 +14,15 @@
 #include "backup/copy.h"
 #include "backup/cql_records.h"
 #include "backup/event_keys.h"
-#include "backup/file_features.h"
 #include "backup/main_erasure.h"
-#include "backup/redis_packs.h"
 #include "backup/restore_claim.h"
 #include "backup/restore_numbers.h"
 #include "backup/restore_placement.h"
 #include "backup/restore_redis.h"
 #include "backup/restore_target.h"
 #include "backup/selective_restore.h"
-#include "backup/source_version.h"
 #include "backup/staged_keyspace.h"
+#include "base/assert.h"
 #include "client/keyspace_view.h"
 #include "client/process.h"
 #include "keyspace/data_model.h"
@@ -39,15 +37,13 @@
 namespace coterie::cli {
 namespace {
 
-/// `there`: the keyspace that it replaces; null: none.
 Status CreateInPlace(const RestoreSpec& spec, const BackupManifest& manifest,
-                     const BackedUpKeyspace& from, keyspace::Promise promise, const Json* there) {
-  if (there != nullptr) {  // clients of this cluster go on selecting the same number
-    promise.redis_database = RedisDatabaseOf(*there);
-  } else if (promise.name == from.name) {
+                     const BackedUpKeyspace& from, const std::string& name) {
+  COT_ASSIGN(keyspace::Promise promise, PromiseToRestore(spec, from, name, nullptr));
+  if (name == from.name) {
     COT_ASSIGN(promise.redis_database, FreeRedisNumber(spec.cluster, manifest, from));
   }
-  COT_TRY(CreateForRestore(spec.cluster, promise, there != nullptr || promise.name == from.name));
+  COT_TRY(CreateForRestore(spec.cluster, promise, /*name_database=*/name == from.name));
   return Ok();
 }
 
@@ -111,14 +107,9 @@ class KeyspaceRestore {
   Result<std::string> Run() {
     COT_TRY(Check());
     if (Erases()) return RunErasing();
-    if (WantsStaging()) {
-      COT_ASSIGN(const bool can_stage, CanStage(spec_.cluster));
-      if (can_stage) {
-        COT_ASSIGN(const bool shared, ListsOtherStreams());
-        return shared ? RunForTopics() : RunStaged();
-      }
-    }
-    return RunInPlace();
+    if (!WantsStaging()) return RunInPlace();
+    COT_ASSIGN(const bool shared, ListsOtherStreams());
+    return shared ? RunForTopics() : RunStaged();
   }
 
   /// Changes nothing.
@@ -127,9 +118,6 @@ class KeyspaceRestore {
     if (!found && found.error().code != ErrorCode::kNoKeyspace)
       return std::unexpected(found.error());
     if (found) there_ = std::move(*found);
-    COT_TRY(CheckVersionOfKeyspace(spec_.cluster, from_.declared));
-    COT_TRY(CheckFileFeatures(spec_, backup_, from_));
-    COT_TRY(CheckRedisPacks(spec_, backup_, from_));
     COT_ASSIGN(confined_to_, CommonDataCenters(backup_, from_));
     if (confined_to_ && confined_to_->empty() && !spec_.ignore_placement && !spec_.stage_anywhere) {
       return Fail(
@@ -271,17 +259,17 @@ class KeyspaceRestore {
       return Ok();
     }
     COT_ASSIGN(copy_.fence, ClaimForRestore(copy_, name_));
-    if (copy_.fence.empty()) return Ok();
     COT_ASSIGN(const Json claimed, DeclaredKeyspace(spec_.cluster, name_));
     return CheckEmpty(copy_, claimed);
   }
 
   Result<std::string> RunInPlace() {
+    COT_ASSERT(!Replaces());
     COT_TRY(CheckUndamaged());
     if (spec_.before_swap) COT_TRY(spec_.before_swap(0));
-    const bool creates = there() == nullptr || Replaces();
+    const bool creates = there() == nullptr;
     if (creates) {
-      COT_TRY(Recreate());
+      COT_TRY(CreateInPlace(spec_, backup_.manifest, from_, name_));
     } else if (HasRedisModel(from_.declared) || HasRedisModel(there_)) {
       COT_TRY(PrepareRedisTarget(copy_, from_, there_));
     }
@@ -309,21 +297,6 @@ class KeyspaceRestore {
     const RedisNumber number = ChooseNumber().value_or(RedisNumber());
     std::ignore = SetRedisNumber(spec_.cluster, from_, name_, number);
     ReportRedisNumber(spec_.cluster, from_, name_, number);
-  }
-
-  /// Only a cluster that cannot swap drops the keyspace first.
-  Status Recreate() const {
-    COT_ASSIGN(keyspace::Promise promise, PromiseToRestore(spec_, from_, name_, there()));
-    if (Replaces()) {
-      COT_TRY(
-          AskCluster(spec_.cluster,
-                     {.method = "DELETE", .path = "/keyspaces/" + name_, .query = "keep_grants=1"},
-                     kChangePatience));
-    }
-    Status created = CreateInPlace(spec_, backup_.manifest, from_, std::move(promise), there());
-    if (created || !Replaces()) return created;
-    return PartlyApplied(std::move(created.error()),
-                         fmt::format("Keyspace '{}' has been dropped.", name_));
   }
 
   /// Writes and compares. Unless the keyspace is known to be `empty`, it may be in use, and is
@@ -379,8 +352,7 @@ Result<Json> FindOrCreateKeyspace(const RestoreSpec& spec, const OpenBackup& bac
                                   const BackedUpKeyspace& from) {
   Result<Json> there = DeclaredKeyspace(spec.cluster, from.name);
   if (!there && there.error().code == ErrorCode::kNoKeyspace) {
-    COT_ASSIGN(keyspace::Promise promise, PromiseToRestore(spec, from, from.name, nullptr));
-    COT_TRY(CreateInPlace(spec, backup.manifest, from, std::move(promise), nullptr));
+    COT_TRY(CreateInPlace(spec, backup.manifest, from, from.name));
     there = DeclaredKeyspace(spec.cluster, from.name);
   }
   if (there) COT_TRY(CheckTargetConfined(spec, from, *there));

@@ -9,7 +9,6 @@
 
 #include "access/restore.h"
 #include "backup/cluster.h"
-#include "backup/source_version.h"
 #include "client/listed.h"
 #include "client/process.h"
 #include "node/host/join.h"
@@ -82,7 +81,7 @@ Result<Json> SendUsers(const AccessRestore& restore, const std::vector<NodeView>
   Result<Json> done =
       AskCluster(restore.cluster, {.method = "POST", .path = "/users", .body = body.ToText()},
                  kUsersRestoreTimeout);
-  // A node of an earlier release lists the actions that it knows.
+  // A node of release 12 lists the actions that it knows.
   if (done || !done.error().message.starts_with("'do' is ")) return done;
   return Fail(ErrorCode::kUnimplemented,
               "A node is of an earlier release, which cannot restore users before their data. "
@@ -121,10 +120,7 @@ Status AwaitUsersOnAllNodes(std::vector<NodeView> nodes) {
     std::vector<NodeView> behind;
     for (std::size_t i = 0; i < nodes.size(); ++i) {
       const Result<Json>& response = responses[i];
-      // Before cluster version 12 it follows the control keyspace for 5 s, and then refuses.
-      const bool current = response ? (*response)["authentication"].Bool()
-                                    : response.error().code == ErrorCode::kUnimplemented;
-      if (!current) behind.push_back(std::move(nodes[i]));
+      if (!response || !(*response)["authentication"].Bool()) behind.push_back(std::move(nodes[i]));
     }
     nodes = std::move(behind);
     if (nodes.empty()) return Ok();
@@ -185,7 +181,6 @@ Result<bool> CheckAccessRestore(const AccessRestore& restore) {
     if (current) COT_TRY(CheckRoleIds(restore, *current));
     return false;
   }
-  COT_TRY(CheckVersionOfUsers(restore.cluster, *restore.users));
   COT_ASSIGN(const std::vector<NodeView> nodes, ClusterMembers(restore.cluster));
   COT_ASSIGN(const Json planned, SendUsers(restore, nodes, "check_restore"));
   const auto silent =

@@ -10,7 +10,6 @@
 #include <tuple>
 #include <utility>
 
-#include "backup/file_features.h"
 #include "backup/restore_placement.h"
 #include "backup/restore_target.h"
 #include "backup/selective_restore.h"
@@ -402,10 +401,9 @@ Result<std::string> RestoreBucket(const RestoreSpec& spec, AdminSession& session
   BucketRestore restore(backup, from, spec.bucket, to, session.world().random().Next(),
                         clock::MiddleMs(session.world().WallNow()));
   COT_TRY(restore.Find());
-  COT_TRY(CheckBucketFeatures(spec, restore.bucket()));
   COT_ASSIGN(Json declared, FindOrCreateKeyspace(spec, backup, from));
   RestoreTarget target(spec, session, std::move(declared));
-  COT_TRY(target.CheckVersion());
+  COT_TRY(target.CatchUp());
   COT_TRY(restore.CheckNameIsFree(target));
   COT_TRY(restore.SettleConfinement(spec));
   Result<std::string> done = restore.Run(target);

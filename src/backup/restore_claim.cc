@@ -15,13 +15,7 @@ Result<std::string> ClaimForRestore(const BackupCopy& copy, const std::string& k
   AdminRequest request{.method = "POST",
                        .path = fmt::format("/keyspaces/{}/restore", keyspace),
                        .query = "step=claim" + fence};
-  if (const Result<Json> claimed = AskCluster(copy.cluster, request, kChangePatience); !claimed) {
-    const ErrorCode code = claimed.error().code;
-    // A node of an earlier release lacks the step.
-    if (code == ErrorCode::kUnimplemented || code == ErrorCode::kInvalidArgument)
-      return std::string();
-    return std::unexpected(claimed.error());
-  }
+  COT_TRY(AskCluster(copy.cluster, request, kChangePatience));
   COT_ASSIGN(const std::vector<NodeView> nodes, FindNodesWithRetry(copy.cluster, 2s));
   request.query = "step=drain" + fence;
   std::vector<AdminRequest> requests;

@@ -8,8 +8,7 @@
 namespace coterie::cli {
 
 /// Stops any restore that fills the keyspace in place, and waits for its blocks on all reachable
-/// nodes. Returns the caller's BackupCopy::fence, which is "" before cluster version 12. Errors: as
-/// AskCluster. Blocks.
+/// nodes. Returns the caller's BackupCopy::fence. Errors: as AskCluster. Blocks.
 Result<std::string> ClaimForRestore(const BackupCopy& copy, const std::string& keyspace);
 
 }  // namespace coterie::cli

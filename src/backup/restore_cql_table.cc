@@ -185,7 +185,7 @@ Result<std::string> RestoreCqlTable(const RestoreSpec& spec, AdminSession& sessi
         fmt::format("Keyspace '{}' has another number of shards than in the backup.", from.name));
   }
   RestoreTarget target(spec, session, std::move(declared));
-  COT_TRY(target.CheckVersion());
+  COT_TRY(target.CatchUp());
   CqlTableRestore restore(source, found->second, to, session.world().random().Next());
   COT_TRY(EditCqlSchema(target, [&](cql::Keyspace& schema) { return restore.Stage(schema); }));
   const auto finish = [&]() -> Result<std::uint64_t> {

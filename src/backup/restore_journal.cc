@@ -10,16 +10,9 @@ namespace coterie::cli {
 
 Result<RestoreJournal> ReadRestoreJournal(const ClusterChoice& cluster) {
   using Stage = RestoreJournal::Stage;
-  const Result<Json> response =
-      AskCluster(cluster, {.method = "GET", .path = "/restore-progress"}, kChangePatience);
-  if (!response) {
-    const ErrorCode code = response.error().code;
-    // A node of an earlier release lacks the route.
-    if (code == ErrorCode::kUnimplemented || code == ErrorCode::kInvalidArgument)
-      return RestoreJournal{.supported = false};
-    return std::unexpected(response.error());
-  }
-  std::string_view progress = (*response)["progress"].Text();
+  COT_ASSIGN(const Json response,
+             AskCluster(cluster, {.method = "GET", .path = "/restore-progress"}, kChangePatience));
+  std::string_view progress = response["progress"].Text();
   const std::uint64_t run = text::ParseUnsigned(text::Cut(progress, ' ')).value_or(0);
   const Json stored = Json::Parse(progress).value_or(Json());
   const auto number = [&stored](std::string_view name) {
@@ -40,7 +33,6 @@ Result<RestoreJournal> ReadRestoreJournal(const ClusterChoice& cluster) {
 }
 
 Status WriteRestoreJournal(const ClusterChoice& cluster, const RestoreJournal& journal) {
-  if (!journal.supported) return Ok();
   Json stored = Json::Object();  // within the 256 bytes of a setting
   stored.Set("plan", journal.plan)
       .Set("limit_ms", journal.times.limit_ms)

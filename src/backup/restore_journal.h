@@ -26,8 +26,6 @@ struct RestoreJournal {
   bool filling = false;    ///< the next step's stream keyspace may be half restored
   bool sound = true;       ///< no salvaged database has had a fault
   bool has_users = false;  ///< every node has the restored users, who precede the keyspaces
-
-  bool supported = true;  ///< by the cluster; otherwise writing does nothing
 };
 
 // Both block. Errors: as AskCluster.

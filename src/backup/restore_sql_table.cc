@@ -11,7 +11,6 @@
 #include <utility>
 
 #include "backup/selective_restore.h"
-#include "backup/source_version.h"
 #include "backup/sql_repair.h"
 #include "backup/sql_table_plan.h"
 #include "base/coding.h"
@@ -316,7 +315,6 @@ Result<std::string> RestoreSqlTable(const RestoreSpec& spec, AdminSession& sessi
                 "The database was saved by `coterie recover`, so its indexes may differ from its "
                 "rows. Restore the whole keyspace, which rebuilds them.");
   }
-  COT_TRY(CheckVersionOfKeyspace(spec.cluster, from.declared));
   COT_ASSIGN(SqlTableRequest request, FindSqlTable(spec, backup, from, name));
   request.identity = session.world().random().Next();
   if (spec.ignore_placement) {
@@ -324,7 +322,7 @@ Result<std::string> RestoreSqlTable(const RestoreSpec& spec, AdminSession& sessi
   }
   COT_ASSIGN(Json declared, FindOrCreateKeyspace(spec, backup, from));
   RestoreTarget target(spec, session, std::move(declared));
-  COT_TRY(target.CheckVersion());
+  COT_TRY(target.CatchUp());
   SqlTableRestore restore(target, request, session.world().WallNow().earliest_ns);
   COT_TRY(restore.Reserve());
   const auto finish = [&]() -> Result<std::string> {

@@ -114,7 +114,6 @@ Result<keyspace::Promise> PromiseForCopyOfMain(const ClusterChoice& cluster,
 
 Result<Json> CreateForRestore(const ClusterChoice& cluster, const keyspace::Promise& promise,
                               bool name_database) {
-  // Nodes of earlier releases ignore the query, but would refuse a new member of the body.
   return AskCluster(cluster,
                     {.method = "POST",
                      .path = "/keyspaces",

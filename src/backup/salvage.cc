@@ -29,15 +29,15 @@ bool IsActiveReplica(const Json& keyspace, std::int64_t shard, const NodeView& n
   return false;
 }
 
-/// Waits while the node applies committed entries, as after a restart. If it runs an older version,
-/// the result is the cluster map's, and `method` stays as it is.
-std::vector<SurvivingReplica> ReplicasOn(AdminSession& session, const NodeView& node,
-                                         const Json& keyspace, Json& method) {
+/// Waits while the node applies committed entries, as after a restart. Sets `method` to how that
+/// node salvages the keyspace.
+Result<std::vector<SurvivingReplica>> ReplicasOn(AdminSession& session, const NodeView& node,
+                                                 const Json& keyspace, Json& method) {
   std::vector<SurvivingReplica> replicas;
   for (std::int64_t backlog_before = INT64_MAX;; SleepFor(kSurvivorPollInterval)) {
-    const auto listed = AskSurvivor(session, node, keyspace["name"].Text(), "salvage=replicas");
-    if (!listed) break;
-    const Json document = Json::Parse(*listed).value_or(Json());
+    COT_ASSIGN(const std::string listed,
+               AskSurvivor(session, node, keyspace["name"].Text(), "salvage=replicas"));
+    const Json document = Json::Parse(listed).value_or(Json());
     method = document["method"];
     replicas.clear();
     std::int64_t backlog = 0;
@@ -54,12 +54,6 @@ std::vector<SurvivingReplica> ReplicasOn(AdminSession& session, const NodeView& 
     if (backlog == 0 || backlog >= backlog_before) return replicas;
     backlog_before = backlog;
   }
-  replicas.clear();
-  for (const Json& shard : keyspace["shards"].items()) {
-    if (IsActiveReplica(keyspace, shard["id"].Int(), node))
-      replicas.push_back({.node = &node, .shard = shard["id"].Int()});
-  }
-  return replicas;
 }
 
 /// For a keyspace that one node reads whole: chooses the node with the highest revision.
@@ -118,37 +112,16 @@ std::vector<std::int64_t> ChooseShardSources(SalvagePlan& plan,
 }
 
 /// The first source also saves the catalog, which the cut of the first shard has. `method`: what
-/// that node has said; null if it runs an older version.
+/// that node has said.
 void PlanCatalog(const Json& method, SalvagePlan& plan) {
   const std::int64_t first = plan.keyspace["shards"].items().front()["id"].Int();
   if (plan.replicas.front().shard != first)
     plan.sources.front().shards += fmt::format(",{}", first);
-  if (method.IsNull()) {
-    plan.losses.push_back(
-        fmt::format("The offsets of consumer groups are missing: {} runs an older version.",
-                    plan.sources.front().name));
-  }
   for (const Json& loss : method["catalog_losses"].items()) plan.losses.push_back(loss.Text());
-}
-
-/// Nodes of format version 10 do not say how a keyspace is salvaged. Those that they cannot read
-/// fail when they are saved.
-Json MethodOfOlderNodes(const Json& keyspace) {
-  const std::string& partition = keyspace["partition"].Text();
-  const bool streams = partition == ToText(keyspace::Partition::kByStream);
-  const bool whole = partition == "token" || (!streams && keyspace["shards"].items().size() == 1);
-  Json method = Json::Object();
-  method.Set("source", partition == "range" ? "pages"
-                       : whole              ? "one_node"
-                                            : "each_shard")
-      .Set("contents", "records")
-      .Set("has_catalog", streams);
-  return method;
 }
 
 }  // namespace
 
-// An older node refuses a request for the cut 0 without a block, instead of opening a cut.
 Result<std::string> AskSurvivor(AdminSession& session, const NodeView& node,
                                 const std::string& keyspace, const std::string& query,
                                 const std::string& body) {
@@ -158,7 +131,7 @@ Result<std::string> AskSurvivor(AdminSession& session, const NodeView& node,
         session.Ask({.node = node.admin,
                      .method = "POST",
                      .path = fmt::format("/keyspaces/{}/backup", keyspace),
-                     .query = "cut=0&" + query,
+                     .query = query,
                      .body = body},
                     kSurvivorTimeout);
     if (response || attempt == kSurvivorAttempts) return response;
@@ -182,16 +155,25 @@ void WarnOfUnappliedEntries(const std::vector<SurvivingReplica>& replicas,
 
 SalvagePlan PlanSalvage(AdminSession& session, const std::vector<NodeView>& survivors,
                         const Json& keyspace) {
-  SalvagePlan plan{.keyspace = keyspace,
-                   .why_lost = "no reachable node has a replica",
-                   .method = MethodOfOlderNodes(keyspace)};
+  SalvagePlan plan{.keyspace = keyspace, .why_lost = "no reachable node has a replica"};
   std::map<std::string, Json> methods;  // by node
   for (const NodeView& node : survivors) {
     plan.survivors.push_back(&node);
     Json& method = methods[node.name];
-    std::ranges::copy(ReplicasOn(session, node, keyspace, method),
-                      std::back_inserter(plan.replicas));
-    if (!method.IsNull()) plan.method = method;
+    const auto replicas = ReplicasOn(session, node, keyspace, method);
+    if (!replicas) {
+      if (replicas.error().code != ErrorCode::kNoKeyspace) {
+        plan.losses.push_back(fmt::format("The replicas on {} were not read: {}", node.name,
+                                          Describe(replicas.error())));
+      }
+      continue;
+    }
+    std::ranges::copy(*replicas, std::back_inserter(plan.replicas));
+    plan.method = method;
+  }
+  if (plan.method.IsNull()) {
+    if (!plan.losses.empty()) plan.why_lost = plan.losses.front();
+    return plan;
   }
   const std::string source = plan.method["source"].Text();
   if (source != "pages" && source != "one_node" && source != "each_shard") {

@@ -12,7 +12,7 @@ namespace coterie::cli {
 struct SurvivingReplica {
   const NodeView* node = nullptr;
   std::int64_t shard = 0;
-  // 0 if the shard has no log, or the node runs an older version.
+  // 0 if the shard has no log.
   std::int64_t applied = 0;
   std::int64_t unapplied_commands = 0;
 };

@@ -133,7 +133,6 @@ class FileSalvage {
     COT_TRY(ranges_.Scan(PrefixEnd(cells), "", save));
     return audit_.Warnings();
   }
-  bool has_shared_blobs() const { return references_ > 0; }
 
  private:
   Status NoteBlobs(const std::string& key, const std::string& value) {
@@ -334,10 +333,7 @@ Result<BackedUpKeyspace> SalvageRanges(AdminSession& session, const SalvagePlan&
   SurvivingRanges ranges = OpenSurvivingRanges(session, plan);
   const auto& replicas = ranges.replicas();
   if (std::ranges::all_of(replicas, [](const auto& one) { return one.failure.has_value(); })) {
-    Error error = *replicas.front().failure;
-    if (error.code == ErrorCode::kInvalidArgument)
-      error.message = replicas.front().node + " runs an older version. Restart it with this one.";
-    return std::unexpected(std::move(error));
+    return std::unexpected(*replicas.front().failure);
   }
   PartWriter writer(backup, saved.name + ".1.blocks");
   COT_TRY(writer.Begin());
@@ -345,7 +341,6 @@ Result<BackedUpKeyspace> SalvageRanges(AdminSession& session, const SalvagePlan&
   if (saved.name == keyspace::kFilesKeyspace) {
     FileSalvage salvage(session, plan.survivors, ranges, writer);
     COT_ASSIGN(saved.warnings, salvage.Run());
-    if (salvage.has_shared_blobs()) MarkSharedBlobs(saved.declared);
     saved.partial = !saved.warnings.empty();
   } else {
     COT_TRY(SaveRowsAndCatalog(ranges, writer, found));

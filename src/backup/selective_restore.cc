@@ -70,14 +70,9 @@ RestoreTarget::RestoreTarget(const RestoreSpec& spec, AdminSession& session, Jso
       copy_{.session = session, .cluster = spec.cluster, .bytes_per_second = spec.bytes_per_second},
       sender_(copy_, declared_, declared_["name"].Text()) {}
 
-Status RestoreTarget::CheckVersion() {
-  const Result<std::string> probed = sender_.Send("step=check", "");
-  if (probed) return Ok();
-  const ErrorCode code = probed.error().code;
-  if (code != ErrorCode::kInvalidArgument && code != ErrorCode::kUnimplemented)
-    return std::unexpected(probed.error());
-  return Fail(ErrorCode::kUnimplemented,
-              "Restoring one bucket or table needs cluster version 11; upgrade all nodes.");
+Status RestoreTarget::CatchUp() {
+  COT_TRY(sender_.Send("step=check", ""));
+  return Ok();
 }
 
 Result<std::vector<std::string>> RestoreTarget::Read(std::vector<std::string> key_prefixes) const {

@@ -61,9 +61,8 @@ class RestoreTarget {
   RestoreTarget(const RestoreTarget&) = delete;
 
   const Json& declared() const { return declared_; }
-  /// Fails unless all nodes know the requests below. It comes first, since an older node would
-  /// ignore the prefixes and export everything.
-  Status CheckVersion();
+  /// Has the node that gets the requests below learn of the keyspace, which may be new.
+  Status CatchUp();
   /// The bytes of the records with these key prefixes (node::backup::ExportFilter).
   Result<std::vector<std::string>> Read(std::vector<std::string> key_prefixes) const;
   /// Error kDamagedBackup: the records with these prefixes do not have that digest.

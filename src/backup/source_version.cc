@@ -2,75 +2,59 @@
 
 #include <fmt/format.h>
 
-#include <string_view>
+#include <algorithm>
 
-#include "base/feature.h"
 #include "client/process.h"
-#include "keyspace/files.h"
+#include "node/host/config.h"
 #include "resilience/backoff.h"
 
 namespace coterie::cli {
 namespace {
 
-constexpr const char* kSourceVersion = "source_version";
+constexpr std::uint32_t kPreviousReleaseVersion = node::kNewestVersion - 1;
+constexpr Duration kActivationTimeout = 5s;
 
-void RecordSourceVersion(std::uint32_t version, Json& saved) {
-  if (IsRecordedVersion(version) && version > saved[kSourceVersion].Int())
-    saved.Replace(kSourceVersion, std::int64_t{version});
-}
-
-Status CheckSourceVersion(const ClusterChoice& cluster, const Json& saved, std::string_view what) {
-  const auto version = static_cast<std::uint32_t>(saved[kSourceVersion].Int());
-  if (!IsRecordedVersion(version)) return Ok();
-  return AwaitClusterVersion(
-      cluster, version, fmt::format("The backup of {} needs cluster version {}", what, version));
+/// Waits briefly for `wanted`, since a node that has just started may have an old map, or none.
+Result<std::uint32_t> AwaitActiveVersion(const ClusterChoice& cluster, std::uint32_t wanted) {
+  resilience::Backoff backoff(resilience::kPeerRetry);
+  for (const Instant give_up = MonotonicNow() + kActivationTimeout;; SleepFor(backoff.Next())) {
+    COT_ASSIGN(const Json status,
+               AskCluster(cluster, {.method = "GET", .path = "/status"}, kChangePatience));
+    const auto active = static_cast<std::uint32_t>(status["active_version"].Int());
+    if (active < std::max(wanted, kPreviousReleaseVersion) && MonotonicNow() < give_up) continue;
+    COT_TRY(CheckSupportedVersion(active));
+    return active;
+  }
 }
 
 }  // namespace
 
-Result<std::uint32_t> ActiveVersionOf(const ClusterChoice& cluster) {
-  COT_ASSIGN(const Json status,
-             AskCluster(cluster, {.method = "GET", .path = "/status"}, kChangePatience));
-  return static_cast<std::uint32_t>(status["active_version"].Int());
+Status CheckSupportedVersion(std::uint32_t active_version) {
+  if (active_version >= kPreviousReleaseVersion && active_version <= node::kNewestVersion)
+    return Ok();
+  return Fail(ErrorCode::kUnimplemented,
+              fmt::format("The cluster's format version is {}, and this `coterie` works with {} "
+                          "and {}. Use the `coterie` of the cluster's release.",
+                          active_version, kPreviousReleaseVersion, node::kNewestVersion));
 }
 
-Result<bool> ReachesVersion(const ClusterChoice& cluster, std::uint32_t version, Duration limit) {
-  resilience::Backoff backoff(resilience::kPeerRetry);
-  for (const Instant give_up = MonotonicNow() + limit;; SleepFor(backoff.Next())) {
-    COT_ASSIGN(const std::uint32_t active, ActiveVersionOf(cluster));
-    if (active >= version || MonotonicNow() >= give_up) return active >= version;
-  }
+Result<std::uint32_t> SupportedVersionOf(const ClusterChoice& cluster) {
+  return AwaitActiveVersion(cluster, 0);
 }
 
-Status AwaitClusterVersion(const ClusterChoice& cluster, std::uint32_t version,
-                           const std::string& reason) {
-  COT_ASSIGN(const bool reached, ReachesVersion(cluster, version, 5s));
-  if (reached) return Ok();
-  return Fail(ErrorCode::kUnimplemented, reason + "; upgrade all nodes.");
+Status RecordSourceVersion(const ClusterChoice& cluster, BackupManifest& manifest) {
+  COT_ASSIGN(const std::uint32_t active, SupportedVersionOf(cluster));
+  manifest.source_version = std::max(manifest.source_version, active);
+  return Ok();
 }
 
-bool IsRecordedVersion(std::uint32_t version) {
-  return HasFeature(version, Feature::kSqlRowVersions);
-}
-
-void RecordVersionOfUsers(std::uint32_t version, Json& users) {
-  RecordSourceVersion(version, users);
-}
-
-void RecordVersionOfKeyspace(std::uint32_t version, Json& declared) {
-  // The files have checks of their own (file_features.h).
-  if (declared["partition"].Text() == "range" &&
-      declared["name"].Text() != keyspace::kFilesKeyspace) {
-    RecordSourceVersion(version, declared);
-  }
-}
-
-Status CheckVersionOfUsers(const ClusterChoice& cluster, const Json& users) {
-  return CheckSourceVersion(cluster, users, "the users");
-}
-
-Status CheckVersionOfKeyspace(const ClusterChoice& cluster, const Json& declared) {
-  return CheckSourceVersion(cluster, declared, fmt::format("'{}'", declared["name"].Text()));
+Status CheckSourceVersion(const ClusterChoice& cluster, const BackupManifest& manifest) {
+  COT_ASSIGN(const std::uint32_t active, AwaitActiveVersion(cluster, manifest.source_version));
+  if (active >= manifest.source_version) return Ok();
+  return Fail(ErrorCode::kUnimplemented,
+              fmt::format("The backup needs cluster version {}, and {} is active. Upgrade all "
+                          "nodes, and run `coterie upgrade finalize` if the version is held.",
+                          manifest.source_version, active));
 }
 
 }  // namespace coterie::cli

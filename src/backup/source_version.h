@@ -1,33 +1,24 @@
 #pragma once
 
 #include <cstdint>
-#include <string>
 
+#include "backup/manifest.h"
 #include "base/status.h"
 #include "client/cluster_nodes.h"
-#include "client/json.h"
 
-// A restore stores SQL databases and users as they were saved, so a cluster that can still have
-// older nodes must not get those of a newer format version. The functions that take a cluster
-// block.
+// A restore stores records as they were saved, so a cluster that can still have older nodes must
+// not get those of a newer format version. The functions that take a cluster block.
 namespace coterie::cli {
 
-Result<std::uint32_t> ActiveVersionOf(const ClusterChoice& cluster);
-/// It waits for up to `limit`, since the nodes of a new cluster have yet to report their versions.
-Result<bool> ReachesVersion(const ClusterChoice& cluster, std::uint32_t version, Duration limit);
-/// The same for five seconds. Errors: kUnimplemented, with `reason`.
-Status AwaitClusterVersion(const ClusterChoice& cluster, std::uint32_t version,
-                           const std::string& reason);
+/// Error kUnimplemented: this program does not work with a cluster of that active version.
+Status CheckSupportedVersion(std::uint32_t active_version);
 
-/// Whether backups record `version`. Those of earlier releases record none.
-bool IsRecordedVersion(std::uint32_t version);
-/// Records the source cluster's active version in its saved users.
-void RecordVersionOfUsers(std::uint32_t version, Json& users);
-/// The same in a keyspace's declaration, if the keyspace can hold a SQL database.
-void RecordVersionOfKeyspace(std::uint32_t version, Json& declared);
+/// The cluster's active version. Errors: those of CheckSupportedVersion and AskCluster.
+Result<std::uint32_t> SupportedVersionOf(const ClusterChoice& cluster);
+/// Raises the manifest's `source_version` to that.
+Status RecordSourceVersion(const ClusterChoice& cluster, BackupManifest& manifest);
 
-/// Each fails with kUnimplemented if the cluster's active version is below the recorded one.
-Status CheckVersionOfUsers(const ClusterChoice& cluster, const Json& users);
-Status CheckVersionOfKeyspace(const ClusterChoice& cluster, const Json& declared);
+/// Errors: the same; kUnimplemented also if the cluster's active version is below the backup's.
+Status CheckSourceVersion(const ClusterChoice& cluster, const BackupManifest& manifest);
 
 }  // namespace coterie::cli

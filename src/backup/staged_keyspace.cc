@@ -10,8 +10,6 @@
 
 #include "backup/restore_claim.h"
 #include "backup/restore_target.h"
-#include "backup/source_version.h"
-#include "base/feature.h"
 #include "client/process.h"
 #include "client/replace_keyspace.h"
 #include "keyspace/files.h"
@@ -27,10 +25,6 @@ Status DropIfPresent(const ClusterChoice& cluster, const std::string& name) {
       AskCluster(cluster, {.method = "DELETE", .path = "/keyspaces/" + name}, kChangePatience);
   if (dropped || dropped.error().code == ErrorCode::kNoKeyspace) return Ok();
   return std::unexpected(dropped.error());
-}
-
-Result<bool> CanStage(const ClusterChoice& cluster) {
-  return ReachesVersion(cluster, MinVersionOf(Feature::kStagedRestores), 2s);
 }
 
 StagedKeyspace::StagedKeyspace(const RestoreSpec& spec, const BackupCopy& reading,

@@ -9,9 +9,6 @@
 
 namespace coterie::cli {
 
-/// Whether the cluster's version can swap a keyspace in. Blocks.
-Result<bool> CanStage(const ClusterChoice& cluster);
-
 /// Blocks.
 Status DropIfPresent(const ClusterChoice& cluster, const std::string& name);
 

@@ -13,6 +13,7 @@
 #include "backup/create.h"
 #include "backup/files.h"
 #include "backup/salvage.h"
+#include "backup/source_version.h"
 #include "base/release.h"
 #include "cli/common/cluster_command.h"
 #include "cli/common/command_line.h"
@@ -102,11 +103,23 @@ std::vector<std::string> SaveKeyspaces(AdminSession& session, const RecoverOptio
   return incomplete;
 }
 
+/// The highest active version that a node knows of. Errors: as CheckSupportedVersion.
+Result<std::uint32_t> VersionOfSurvivors(const std::vector<NodeView>& nodes) {
+  std::int64_t version = 0;
+  for (const NodeView& node : nodes) {
+    if (node.report && node.standing != Standing::kOutside)
+      version = std::max(version, node.report->raw["active_version"].Int());
+  }
+  COT_TRY(CheckSupportedVersion(static_cast<std::uint32_t>(version)));
+  return static_cast<std::uint32_t>(version);
+}
+
 /// Returns the same as SaveKeyspaces.
 Result<std::vector<std::string>> RecoverInto(const RecoverOptions& options) {
   COT_ASSIGN(const BackupKey key, ReadBackupKey(options.key_file));
   COT_ASSIGN(const std::vector<NodeView> nodes, FindNodes(options.cluster, kPatience));
   COT_ASSIGN(const Json map, NewestMapOf(nodes, "/keyspaces", kPatience));
+  COT_ASSIGN(const std::uint32_t version, VersionOfSurvivors(nodes));
   const ClusterView view = Judge(nodes, map["keyspaces"]);
   if (view.AllServed()) {
     return Fail(ErrorCode::kInvalidArgument,
@@ -144,7 +157,8 @@ Result<std::vector<std::string>> RecoverInto(const RecoverOptions& options) {
                        .version = std::string(kReleaseVersion),
                        .begun_s = DateNow(),
                        .note = told,
-                       .keyspaces = {}};
+                       .keyspaces = {},
+                       .source_version = version};
   if (!key.secret.empty()) begun.salt = fmt::format("{:016x}{:016x}", random.Next(), random.Next());
   begun.authentication = !refusing.empty() || HasAuthentication(options.cluster).value_or(true);
   OpenBackup backup(places, options.dir, key, std::move(begun));

@@ -21,6 +21,7 @@
 #include "backup/past.h"
 #include "backup/restore.h"
 #include "backup/restore_access.h"
+#include "backup/source_version.h"
 #include "backup/sql_repair.h"
 #include "backup/user_history.h"
 #include "cli/cluster/cluster_migrations.h"
@@ -328,6 +329,8 @@ int RunRestore(const BackupOptions& given) {
   const auto backup = Opened(*backups, options);
   if (!backup) return Complain(backup.error());
   const BackupManifest& manifest = (*backup)->manifest;
+  const Status restorable = CheckSourceVersion(options.cluster, manifest);
+  if (!restorable) return Complain(restorable.error());
   const auto report = RestoresWholeCluster(options)
                           ? RestoreEverything(options, *backups->session, **backup)
                           : RestoreParts(options, *backups->session, **backup);

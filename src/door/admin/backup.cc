@@ -173,7 +173,6 @@ AsyncResponse RunRestoreStep(Call* call, std::string step) {
   if (step == "catch_up") co_return co_await CatchUpWithSwap(call, deadline);
   if (step == "check") {
     COT_CO_TRY(co_await call->parts.directory->control().Newest(deadline));
-    COT_CO_TRY(co_await node::AwaitRestoreSteps(&call->parts.directory->control(), deadline));
     co_return net::HttpResponse{.body = "ok\n"};
   }
   auto write = node::backup::DecodeConditionalWrite(call->request.body);

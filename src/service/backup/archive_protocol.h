@@ -23,7 +23,7 @@ namespace coterie::node::backup {
 /// As the cursor of tables: begin with the writes that a replica has not applied yet. An empty
 /// cursor begins with those that some replica lacked at the request's time.
 inline constexpr std::string_view kCursorNow = "now";
-/// As the cursor of a range keyspace: also the writes to the cluster's own records (version 12).
+/// As the cursor of a range keyspace: also the writes to the cluster's own records.
 inline constexpr std::string_view kCursorWithInternal = "internal";
 
 struct PartitionCursor {

@@ -283,18 +283,6 @@ Task<Result<std::vector<std::string>>> Backups::FindLastCopies(
   co_return all;
 }
 
-Task<Status> backup::AwaitVersion(const Place* place, std::uint32_t version, Instant deadline) {
-  resilience::Backoff backoff(resilience::kPeerRetry);
-  while (place->directory.map()->active_version < version) {
-    if (place->world.Now() >= deadline) {
-      co_return Fail(ErrorCode::kUnimplemented,
-                     "Some node of the cluster runs an older version, which cannot restore.");
-    }
-    co_await runtime::Sleep(place->world.executor(), backoff.Next());
-  }
-  co_return Ok();
-}
-
 std::vector<storage::BackupRecord> backup::TakeSome(std::string_view& records) {
   std::vector<storage::BackupRecord> some;
   std::size_t bytes = 0;

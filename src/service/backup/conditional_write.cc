@@ -74,7 +74,6 @@ Task<Result<bool>> WriteSchemaIf(Control* control, View view, const ConditionalW
 Task<Result<bool>> ApplyConditionalWrite(const Directory* directory, std::string keyspace,
                                          ConditionalWrite write, Instant deadline) {
   Control* const control = &directory->control();
-  COT_CO_TRY(co_await AwaitRestoreSteps(control, deadline));
   View view = directory->Find(keyspace);
   if (view.keyspace == nullptr || keyspace::HoldsTables(view.keyspace->promise)) {
     COT_CO_TRY(co_await control->Newest(deadline));

@@ -12,7 +12,7 @@ namespace coterie::node::backup {
 
 /// Applies `write` to a range or wide-column keyspace. False: an expectation does not hold. It is
 /// also true if all the writes are in place already, so a request may be repeated. Errors:
-/// kNoKeyspace, kUnimplemented, kInvalidArgument, and those of a transaction or a schema change.
+/// kNoKeyspace, kInvalidArgument, and those of a transaction or a schema change.
 runtime::Task<Result<bool>> ApplyConditionalWrite(const Directory* directory, std::string keyspace,
                                                   ConditionalWrite write, Instant deadline);
 

@@ -108,9 +108,6 @@ class IdleAtExit {
   runtime::Job& job_;
 };
 
-/// Soon, in a new cluster. Error kUnimplemented.
-runtime::Task<Status> AwaitVersion(const Place* place, std::uint32_t version, Instant deadline);
-
 /// `revision` 0: now. `importing`: as in Backups::What.
 runtime::Task<Result<CutPtr>> CutKv(Place place, ShardId shard, std::int64_t revision,
                                     bool importing, Instant deadline);

@@ -4,7 +4,6 @@
 
 #include <utility>
 
-#include "base/feature.h"
 #include "keyspace/events.h"
 #include "model/events/import.h"
 #include "model/events/layout.h"
@@ -120,7 +119,6 @@ Task<Result<CutPtr>> CutEventChanges(Place place, std::uint64_t position, std::s
 }
 
 Task<Status> RestoreEvents(const Place* place, const Returned* returned, Instant deadline) {
-  COT_CO_TRY(co_await AwaitVersion(place, MinVersionOf(Feature::kRowImports), deadline));
   std::string_view rest = returned->block.records;
   do {
     std::string rows;

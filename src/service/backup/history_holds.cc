@@ -8,7 +8,6 @@
 #include <tuple>
 #include <utility>
 
-#include "base/feature.h"
 #include "clock/wall_interval.h"
 #include "node/control/hold_names.h"
 #include "node/settings/range_settings.h"
@@ -121,10 +120,6 @@ class DroppedHolds {
 
 }  // namespace
 
-bool HistoryHolds::IsActive() const {
-  return HasFeature(control_.map()->active_version, Feature::kHistoryHolds);
-}
-
 std::uint64_t HistoryHolds::NowMs() const { return clock::MiddleMs(world_.DateNow()); }
 
 // A running backup ends by itself, and is most needed when a disk is full.
@@ -134,8 +129,6 @@ bool HistoryHolds::MeetsFullDisk(const HistoryHold& hold) const {
 }
 
 runtime::Task<Status> HistoryHolds::Set(HistoryHold hold, Duration lease, Instant deadline) {
-  if (!IsActive())
-    co_return Fail(ErrorCode::kUnimplemented, "History holds need cluster version 12.");
   if (MeetsFullDisk(hold)) co_return Fail(ErrorCode::kDiskFull, "History cannot be held.");
   const PolicyPtr policy = operators_.policy();
   if (!policy->settings.contains(hold.setting()) &&
@@ -205,16 +198,8 @@ runtime::Task<void> CutHold::RenewIfDue() {
   const Instant now = holds_.world_.Now();
   if (now < renew_at_) co_return;
   renew_at_ = now + kCutHoldRenewal;
-  if (holds_.IsActive()) {
-    may_be_stored_ = true;
-    std::ignore = co_await holds_.Set(hold_, kCutHoldLease, now + kHoldChangeTimeout);
-    co_return;
-  }
-  // Version 11 knows one deadline for all readers, which none of them can take back.
-  const SettingName setting{hold_.keyspace, std::string(kHeldSetting)};
-  const std::uint64_t until_ms = holds_.NowMs() + static_cast<std::uint64_t>(kCutHoldLease / 1ms);
-  std::ignore =
-      co_await holds_.operators_.Set(setting, fmt::to_string(until_ms), now + kHoldChangeTimeout);
+  may_be_stored_ = true;
+  std::ignore = co_await holds_.Set(hold_, kCutHoldLease, now + kHoldChangeTimeout);
 }
 
 }  // namespace coterie::node

@@ -26,15 +26,14 @@ class HistoryHolds {
 
   /// From now on this node drops holds that have expired, or that meet its full disk.
   void StartExpiry() { scope_.Spawn(ExpiryLoop()); }
-  /// Creates or moves a hold, which expires after `lease`. Errors: kUnimplemented before version
-  /// 12, kOverloaded, kDiskFull, and those of OperatorControl::Set.
+  /// Creates or moves a hold, which expires after `lease`. Errors: kOverloaded, kDiskFull, and
+  /// those of OperatorControl::Set.
   runtime::Task<Status> Set(HistoryHold hold, Duration lease, Instant deadline);
   /// It is no error if there is no such hold.
   runtime::Task<Status> Release(HistoryHold hold, Instant deadline);
 
  private:
   friend class CutHold;
-  bool IsActive() const;
   std::uint64_t NowMs() const;
   bool MeetsFullDisk(const HistoryHold& hold) const;
   runtime::Task<void> ReleaseInBackground(HistoryHold hold);

@@ -3,7 +3,6 @@
 #include <tuple>
 #include <utility>
 
-#include "base/feature.h"
 #include "etcd/rpc.pb.h"
 #include "keyspace/redis_database.h"
 #include "model/kv/erasing_import.h"
@@ -117,14 +116,12 @@ Task<Result<CutPtr>> CutKv(Place place, ShardId shard, std::int64_t revision, bo
 }
 
 Task<Status> RestoreKv(const Place* place, const Returned* returned, Instant deadline) {
-  COT_CO_TRY(co_await AwaitVersion(place, MinVersionOf(Feature::kKvImports), deadline));
   const KvClient keyspace = ClientOfKvShard(*place, returned->shards.front());
   const View view = place->directory.Find(place->keyspace);
   if (returned->redis_model ||
       (view.keyspace != nullptr && keyspace::HoldsRedis(view.keyspace->promise)))
     COT_CO_TRY(co_await AwaitRedisModel(&keyspace, deadline));
   if (returned->erasure) {
-    COT_CO_TRY(co_await AwaitVersion(place, MinVersionOf(Feature::kStagedRestores), deadline));
     std::string command =
         kv::EncodeErasureStep(*returned->erasure, returned->backup, returned->revision);
     COT_CO_TRY(co_await keyspace.Propose(std::move(command), {.deadline = deadline}));

@@ -5,7 +5,6 @@
 #include <algorithm>
 #include <utility>
 
-#include "base/feature.h"
 #include "keyspace/data_model.h"
 #include "keyspace/files.h"
 #include "keyspace/pbft.h"
@@ -46,12 +45,6 @@ bool ReachesActiveReplica(const Place& place, const placement::Shard& shard) {
     return replica.phase == placement::Phase::kActive &&
            (replica.node == place.directory.self() || place.shards.IsConnected(replica.node));
   });
-}
-
-/// For deletes that write a record, which a full disk admits only with a mark.
-std::string UpgradeCaveat(const Place& place, std::string_view deletes) {
-  if (HasFeature(place.directory.map()->active_version, Feature::kReclaimingWrites)) return "";
-  return fmt::format(" A full disk refuses {} until every node runs this release.", deletes);
 }
 
 KeyspaceStatus SurveyShards(const std::string& name, const Operations::SurveyInput& input) {
@@ -254,11 +247,10 @@ class CellOperations final : public CutOperations {
 
 class RangeOperations final : public ShardOperations {
  public:
-  Reclamation DescribeReclamation(const Place& place) const override {
+  Reclamation DescribeReclamation(const Place&) const override {
     return {
         "Delete keys, or run DELETE, TRUNCATE or DROP. The space returns after the keyspace's "
-        "`history`." +
-        UpgradeCaveat(place, "TRUNCATE and DROP")};
+        "`history`."};
   }
   SalvageMethod DescribeSalvage(const Place&) const override {
     return {.source = SalvageSource::kPages, .contents = "keys"};
@@ -403,8 +395,7 @@ class FileOperations final : public Operations {
   Reclamation DescribeReclamation(const Place& place) const override {
     return {
         "Delete objects and their versions, or abort uploads. The space returns after "
-        "`chunk_delete_delay`." +
-            UpgradeCaveat(place, "these deletes"),
+        "`chunk_delete_delay`.",
         place.files == nullptr ? std::string() : DescribeUnusedFragments(place)};
   }
   Task<Result<std::string>> FindLastCopies(const Place* place, Removal removal,

@@ -13,12 +13,12 @@
 
 // What `coterie backup create` and the nodes exchange about a range keyspace. Pure.
 //
-// From version 12 on, a cut that is requested with a cursor returns a token. With kCursorNow it has
-// all rows. With the token of an earlier cut it is a patch: for each span that may have changed, a
-// kStateReset record with a ReplacedSpan, and then the rows that the span holds now.
+// A cut that is requested with a cursor returns a token. With kCursorNow it has all rows. With the
+// token of an earlier cut it is a patch: for each span that may have changed, a kStateReset record
+// with a ReplacedSpan, and then the rows that the span holds now.
 //
 // A cut that is requested with `digest_only` has kStateRow records with a RowsDigest instead of its
-// rows. Nodes of earlier releases send the rows.
+// rows.
 namespace coterie::node::backup {
 
 struct CutSection {

@@ -11,7 +11,6 @@
 #include <utility>
 
 #include "base/coding.h"
-#include "base/feature.h"
 #include "base/knob.h"
 #include "base/prefix_end.h"
 #include "base/text.h"
@@ -380,8 +379,7 @@ Task<Result<CutPtr>> CutRanges(Place place, Instant deadline) {
   if (!place.cursor.empty()) {
     if (!base && place.cursor != kCursorNow)
       co_return Fail(ErrorCode::kInvalidArgument, "The token of the base backup is invalid.");
-    if (HasFeature(place.directory.map()->active_version, Feature::kHistoryHolds))
-      mark = place.world.random().Next() | 1;
+    mark = place.world.random().Next() | 1;
   }
   const auto look = [&place, mark](RangeTransaction& transaction) {
     return LookAtAll(&transaction, &place, mark);
@@ -390,8 +388,7 @@ Task<Result<CutPtr>> CutRanges(Place place, Instant deadline) {
   // Later than all that was acknowledged before: this node's clock follows those of the leaders.
   COT_CO_ASSIGN(const auto now, ranges->Begin(place.keyspace, {}, deadline));
   const clock::HybridTime at = now->began();
-  co_return std::make_unique<RangesCut>(std::move(place), at, mark,
-                                        mark == 0 ? std::nullopt : base);
+  co_return std::make_unique<RangesCut>(std::move(place), at, mark, base);
 }
 
 Task<Status> RestoreRanges(const Place* place, const Returned* returned, Instant deadline) {

@@ -3,7 +3,6 @@
 #include <algorithm>
 #include <utility>
 
-#include "base/feature.h"
 #include "base/text.h"
 #include "clock/wall_interval.h"
 #include "keyspace/staging.h"
@@ -30,16 +29,6 @@ std::uint64_t MarkedUntilMs(const Policy& policy, const std::string& keyspace) {
 
 }  // namespace
 
-runtime::Task<Status> AwaitRestoreSteps(Control* control, Instant deadline) {
-  while (!HasFeature(control->map()->active_version, Feature::kRestoreSteps)) {
-    const bool changed = co_await control->changed().WaitUntil(deadline);
-    if (!changed)
-      co_return Fail(ErrorCode::kUnimplemented,
-                     "This needs cluster version 11; upgrade all nodes.");
-  }
-  co_return Ok();
-}
-
 RestoreMarks::RestoreMarks(runtime::World& world, Control& control, OperatorControl& operators)
     : world_(world), control_(control), operators_(operators) {
   scope_.Spawn(ExpiryLoop());
@@ -49,7 +38,6 @@ std::uint64_t RestoreMarks::NowMs() const { return clock::MiddleMs(world_.DateNo
 
 runtime::Task<Status> RestoreMarks::Set(std::string keyspace, Instant deadline) {
   COT_CO_TRY(co_await control_.Newest(deadline));
-  COT_CO_TRY(co_await AwaitRestoreSteps(&control_, deadline));
   const std::uint64_t before_ms = MarkedUntilMs(*operators_.policy(), keyspace);
   const std::uint64_t until_ms = NowMs() + Milliseconds(kLease);
   if (before_ms + Milliseconds(kMarkFreshFor) > until_ms) co_return Ok();
@@ -72,8 +60,6 @@ runtime::Task<Status> RestoreMarks::Remove(std::string keyspace, Instant deadlin
 runtime::Task<Status> RestoreMarks::Claim(std::string keyspace, std::uint64_t attempt,
                                           Instant deadline) {
   COT_CO_TRY(co_await control_.Newest(deadline));
-  if (!HasFeature(control_.map()->active_version, Feature::kStagedRestores))
-    co_return Fail(ErrorCode::kUnimplemented, "This needs cluster version 12; upgrade all nodes.");
   const SettingName setting{std::move(keyspace), kRestoreOwnerSetting};
   COT_CO_TRY(co_await operators_.Set(setting, std::to_string(attempt), deadline));
   co_return Ok();

@@ -26,11 +26,11 @@ class RestoreMarks {
   RestoreMarks(runtime::World& world, Control& control, OperatorControl& operators);
 
   /// Marks the keyspace, or renews its mark. This node knows the mark when it returns. Errors:
-  /// those of AwaitRestoreSteps and OperatorControl::Set.
+  /// those of OperatorControl::Set.
   runtime::Task<Status> Set(std::string keyspace, Instant deadline);
   runtime::Task<Status> Remove(std::string keyspace, Instant deadline);
 
-  /// Makes `attempt` the only one that Admit accepts. Error kUnimplemented: before version 12.
+  /// Makes `attempt` the only one that Admit accepts.
   runtime::Task<Status> Claim(std::string keyspace, std::uint64_t attempt, Instant deadline);
   /// The caller keeps the result while it writes a block. Error kBeingRestored.
   using Admission = std::shared_ptr<const int>;
@@ -49,8 +49,5 @@ class RestoreMarks {
   std::multimap<std::string, std::weak_ptr<const int>> admitted_;  // by keyspace
   runtime::Scope scope_;
 };
-
-/// Waits for Feature::kRestoreSteps, which a new cluster has soon. Error kUnimplemented.
-runtime::Task<Status> AwaitRestoreSteps(Control* control, Instant deadline);
 
 }  // namespace coterie::node

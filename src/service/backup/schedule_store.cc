@@ -4,7 +4,6 @@
 
 #include <utility>
 
-#include "base/feature.h"
 #include "coterie/control.pb.h"
 
 namespace coterie::node {
@@ -23,14 +22,6 @@ runtime::Task<Result<std::optional<schedules::Schedule>>> UpdateSchedule(Control
                                                                          ScheduleEdit edit,
                                                                          Instant deadline) {
   constexpr int kAttemptsMax = 100;
-  // The nodes of a new cluster have yet to report their versions.
-  while (!HasFeature(control->map()->active_version, Feature::kBackupSchedules)) {
-    const bool changed = co_await control->changed().WaitUntil(deadline);
-    if (changed) continue;
-    co_return Fail(ErrorCode::kUnimplemented,
-                   "Backup schedules need format version 11. Upgrade all nodes, and finalize the "
-                   "upgrade if the version is held.");
-  }
   for (int attempt = 0; attempt < kAttemptsMax; ++attempt) {
     COT_CO_TRY(co_await control->Newest(deadline));
     const PolicyPtr policy = operators->policy();

@@ -17,7 +17,7 @@ std::optional<schedules::Schedule> FindSchedule(const Policy& policy, const std:
 /// nullopt stands for no schedule, before and after. An error changes nothing.
 using ScheduleEdit = std::function<Status(std::optional<schedules::Schedule>& schedule)>;
 /// Applies `edit` to the newest record, and again if that has changed meanwhile. Returns what it
-/// stored. Errors: those of `edit` and of Control; kUnimplemented before format version 11.
+/// stored. Errors: those of `edit` and of Control.
 runtime::Task<Result<std::optional<schedules::Schedule>>> UpdateSchedule(Control* control,
                                                                          OperatorControl* operators,
                                                                          std::string name,

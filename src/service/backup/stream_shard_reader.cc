@@ -9,7 +9,7 @@
 namespace coterie::node::backup {
 namespace {
 
-/// An import ignores these fields, also in earlier releases.
+/// An import ignores these fields.
 std::string ResumableExtent(std::string_view plain, std::uint64_t incarnation,
                             const streams::ContentsReader::Omitted& omitted) {
   streams::PartitionRecord extent;

@@ -9,7 +9,6 @@
 #include <utility>
 
 #include "base/coding.h"
-#include "base/feature.h"
 #include "clock/wall_interval.h"
 #include "keyspace/placement_rules.h"
 #include "keyspace/staging.h"
@@ -537,7 +536,6 @@ class Restoring {
     const bool is_default = place_.keyspace == keyspace::kStreamKeyspace ||
                             keyspace::IsStagedFor(place_.keyspace, keyspace::kStreamKeyspace);
     if (!lists_ || !is_default) co_return Ok();
-    COT_CO_TRY(co_await AwaitVersion(&place_, MinVersionOf(Feature::kSnsTopics), deadline_));
     COT_CO_ASSIGN(Streams::GroupRow row, co_await place_.streams->ReadGroup(name, deadline_));
     row.value = in;
     COT_CO_TRY(co_await place_.streams->WriteGroup(name, std::move(row), deadline_));
@@ -598,7 +596,6 @@ Task<Result<CutPtr>> CutStreams(Place place, std::vector<ShardId> shards, Instan
 
 Task<Status> RestoreStreams(const Place* place, const Returned* returned, Instant deadline) {
   if (place->places == nullptr) co_return Fail(ErrorCode::kNotReplica, place->keyspace);
-  COT_CO_TRY(co_await AwaitVersion(place, MinVersionOf(Feature::kRowImports), deadline));
   COT_CO_ASSIGN(const bool lists, HasFirst(*place, returned->shards));
   Restoring restoring(*place, *returned, deadline, lists);
   std::string_view rest = returned->block.records;
