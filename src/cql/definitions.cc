@@ -73,9 +73,10 @@ Task<CqlResult<SchemaChange>> ChangeSchema(Engine* engine, std::string name, Edi
   for (;;) {
     COT_CO_ASSIGN(const KeyspacePtr current, engine->catalog()->Get(name));
     Keyspace keyspace = *current;
-    keyspace.takes_index_options =
-        HasFeature(engine->control().map()->active_version, Feature::kCqlIndexOptions);
-    keyspace.takes_views = HasFeature(engine->control().map()->active_version, Feature::kCqlViews);
+    if (!keyspace.HasEntries()) {
+      keyspace.entries_checked =
+          HasFeature(engine->control().map()->active_version, Feature::kCqlCheckedEntries);
+    }
     COT_CO_ASSIGN(SchemaChange change, edit(keyspace));
     if (change.change.empty()) co_return change;
     placement::TableSchema schema = EncodeSchema(keyspace);
@@ -230,15 +231,10 @@ Task<CqlStatus> BuildIndexes(Engine* engine, std::string keyspace_name, std::str
 }
 
 /// The table or view whose grants end with `definition`, or "".
-CqlResult<std::string> TableToRevoke(Engine& engine, std::string_view keyspace,
-                                     const Definition& definition) {
+std::string TableToRevoke(const Definition& definition) {
   const bool has_grants = definition.object == Definition::Object::kTable ||
                           definition.object == Definition::Object::kView;
-  if (!has_grants || definition.action != Action::kDrop) return std::string();
-  const std::string& table = definition.name.name;
-  if (HasFeature(engine.control().map()->active_version, Feature::kStrictGrants)) return table;
-  if (!HasTableGrants(engine, keyspace, table)) return std::string();
-  return Invalid("Revoke the grants on {} first; DROP does that from cluster version 12 on", table);
+  return has_grants && definition.action == Action::kDrop ? definition.name.name : "";
 }
 
 /// Tells the client where a definition has another effect than in Cassandra.
@@ -279,7 +275,7 @@ Task<CqlResult<Response>> DefineInKeyspace(const Call* call, const Definition* d
     if (creates_view) COT_TRY(CheckViewFilter(*call, keyspace, definition->name.name));
     return change;
   };
-  COT_CO_ASSIGN(const std::string revoked, TableToRevoke(engine, name, *definition));
+  const std::string revoked = TableToRevoke(*definition);
   COT_CO_ASSIGN(SchemaChange change, co_await ChangeSchema(&engine, name, edit, revoked));
   const Status agreed = co_await engine.tables().AwaitSchema(
       StoredName(name), truncates,

@@ -3,7 +3,6 @@
 #include <algorithm>
 #include <utility>
 
-#include "base/feature.h"
 #include "base/knob.h"
 #include "cql/read_steps.h"
 #include "cql/types/key.h"
@@ -286,11 +285,7 @@ bool CanDeleteEntries(Engine& engine, const Keyspace& keyspace, std::string_view
   return engine.tables().CountReachable(keyspace.stored_name, partition) >= keyspace.replicas;
 }
 
-std::optional<tables::EntrySource> SourceForSkipping(Engine& engine, const Table& table,
-                                                     const Index* index) {
-  if (!HasFeature(engine.control().map()->active_version, Feature::kCqlStaleEntries)) {
-    return std::nullopt;
-  }
+std::optional<tables::EntrySource> SourceForSkipping(const Table& table, const Index* index) {
   if (index == nullptr) return tables::EntrySource{.table = table.version.id};
   const Column& column = table.ColumnById(index->column);
   if (column.is_key()) return std::nullopt;  // its entries have no timestamp
@@ -312,7 +307,7 @@ Task<Result<ReadReply>> ReadByIndex(Engine* engine, const IndexLookup* lookup,
                          .slices = {EntriesOfRequest(*lookup, *request)},
                          .rows_max = static_cast<std::uint32_t>(kEntriesAtOnce.value()),
                          .now_s = request->now_s,
-                         .entries_of = SourceForSkipping(*engine, *lookup->table, lookup->index)};
+                         .entries_of = SourceForSkipping(*lookup->table, lookup->index)};
   EntryBatch batch;
   COT_CO_ASSIGN(ReadReply listed, co_await engine->tables().ReadShard(
                                       lookup->keyspace->stored_name, request->from, &read,

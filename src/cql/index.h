@@ -38,8 +38,7 @@ runtime::Task<Result<tables::ReadReply>> ReadByIndex(Engine* engine, const Index
 /// Stale entries in the shard of `partition` can be deleted only while all its replicas respond.
 bool CanDeleteEntries(Engine& engine, const Keyspace& keyspace, std::string_view partition);
 /// The ReadRequest::entries_of for a lookup. `index` null: the entries are a view's.
-std::optional<tables::EntrySource> SourceForSkipping(Engine& engine, const Table& table,
-                                                     const Index* index);
+std::optional<tables::EntrySource> SourceForSkipping(const Table& table, const Index* index);
 
 /// The clustering keys of the entries whose rows `request` asks for.
 tables::Slice EntriesOfRequest(const IndexLookup& lookup, const tables::ReadRequest& request);

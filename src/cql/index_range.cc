@@ -186,7 +186,7 @@ Task<Result<bool>> IndexRange::ListKeysOfLength(Engine* engine, const tables::Re
                            .to = length_prefix + keys_.end,
                            .slices = {EntriesOfRequest(lookup_, *request)},
                            .now_s = request->now_s,
-                           .entries_of = SourceForSkipping(*engine, *lookup_.table, lookup_.index)};
+                           .entries_of = SourceForSkipping(*lookup_.table, lookup_.index)};
   while (!IsOverLimit()) {
     COT_CO_ASSIGN(tables::ReadReply reply, co_await ReadEntries(engine, request->from, &read));
     read.resume = EndAtIncompletePartition(reply);

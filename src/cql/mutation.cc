@@ -8,7 +8,6 @@
 #include <utility>
 
 #include "base/contains.h"
-#include "base/feature.h"
 #include "cql/index.h"
 #include "cql/schema/define_view.h"
 #include "cql/schema/options.h"
@@ -69,9 +68,7 @@ CqlResult<Mutation> EvaluateMutation(const Call& call, const BoundModify& statem
   if (plan.deletes_ranges()) {
     COT_ASSIGN(mutation.ranges, plan.where.Slices(context));
   } else if (!plan.is_static_only()) {
-    const bool exact =
-        plan.kind != Modify::Kind::kDelete && HasDecimalClustering(*plan.table) &&
-        HasFeature(call.engine.control().map()->active_version, Feature::kCqlExactClustering);
+    const bool exact = plan.kind != Modify::Kind::kDelete && HasDecimalClustering(*plan.table);
     COT_ASSIGN(mutation.rows, plan.where.Prefixes(context, exact ? &mutation.exact_rows : nullptr));
   }
   if (mutation.partitions.size() * (mutation.rows.size() + mutation.ranges.size()) > kRowsMax) {

@@ -231,18 +231,6 @@ std::vector<std::string> PermissionNames(unsigned granted) {
   return names;
 }
 
-bool HasTableGrants(const Engine& engine, std::string_view keyspace, std::string_view table) {
-  if (engine.host().access == nullptr) return false;
-  const auto holds = [stored = StoredName(keyspace),
-                      keys = access::OneKey(table)](const auto& holder) {
-    return std::ranges::any_of(holder.second.grants, [&](const access::Grant& grant) {
-      return grant.keyspace == stored && grant.keys == keys;
-    });
-  };
-  const Users& users = engine.host().access->users();
-  return std::ranges::any_of(users.users, holds) || std::ranges::any_of(users.roles, holds);
-}
-
 Task<CqlResult<Response>> RunAccess(const Call* call, const Access* statement) {
   node::AccessControl* const control = call->engine.host().access;
   if (control == nullptr) co_return Invalid("This node has no users");

@@ -18,7 +18,4 @@ std::vector<std::string> PermissionNames(unsigned granted);
 /// Both outlive the task.
 runtime::Task<CqlResult<Response>> RunAccess(const Call* call, const ast::Access* statement);
 
-/// Whether a user or a role has a grant that names the table.
-bool HasTableGrants(const Engine& engine, std::string_view keyspace, std::string_view table);
-
 }  // namespace coterie::cql

@@ -125,7 +125,7 @@ class ViewReader {
 
   /// It takes several reads if the shard has just been split.
   Task<void> ListEntries(tables::ReadRequest read, PartitionRange range) {
-    read.entries_of = SourceForSkipping(*access_.engine, *access_.of.base, nullptr);
+    read.entries_of = SourceForSkipping(*access_.of.base, nullptr);
     while (failure_) {
       std::string end;
       auto listed = co_await access_.engine->tables().ReadShard(access_.keyspace->stored_name,

@@ -147,7 +147,7 @@ CqlResult<IndexTarget> TargetOf(const Table& table, const Column& column, IndexT
 CqlResult<bool> CreateIndex(Keyspace& keyspace, Table& table, const Definition& definition) {
   COT_ASSIGN(const Column* const column, table.GetColumn(definition.columns.front().name));
   Index index{.name = definition.index, .column = column->id};
-  COT_TRY(ConfigureIndex(keyspace, *column, definition, index));
+  COT_TRY(ConfigureIndex(*column, definition, index));
   COT_ASSIGN(index.target, TargetOf(table, *column, definition.index_target));
   const bool duplicate = std::ranges::any_of(table.indexes, [&](const Index& other) {
     return other.column == index.column && other.target == index.target;

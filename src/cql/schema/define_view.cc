@@ -101,8 +101,6 @@ CqlResult<SchemaChange> DefineView(Keyspace& keyspace, const ast::Definition& de
   if (definition.conditional && creates == (found.view != nullptr)) return SchemaChange();
   if (!creates && found.view == nullptr)
     return Invalid("Materialized view '{}.{}' doesn't exist", keyspace.name, name);
-  if (!keyspace.takes_views)
-    return Invalid("Materialized views need cluster version 11; upgrade all nodes");
   if (keyspace.tables.contains(name))
     return Invalid("A table with the name '{}' already exists", name);
   const auto table = keyspace.tables.find(creates ? definition.base.name : found.base->name);

@@ -63,8 +63,7 @@ Analyzer::Analyzer(const Index& index) {
   }
 }
 
-CqlStatus ConfigureIndex(const Keyspace& keyspace, const Column& column,
-                         const ast::Definition& definition, Index& index) {
+CqlStatus ConfigureIndex(const Column& column, const ast::Definition& definition, Index& index) {
   const std::string kind = user_text::Lowercase(definition.index_class);
   if (kind.empty() || kind == "legacy_local_table") {
     if (definition.options.empty()) return {};
@@ -77,10 +76,6 @@ CqlStatus ConfigureIndex(const Keyspace& keyspace, const Column& column,
     if (name != "options" || !option.map)
       return Refuse(Code::kSyntax, "Unknown property '{}'", name);
     index.options = *option.map;
-  }
-  if (!keyspace.takes_index_options) {
-    if (index.options.empty() && !IsSasi(index)) return {};
-    return Invalid("Index options and SASI indexes need cluster version 11; upgrade all nodes");
   }
   for (const auto& [name, value] : index.options) COT_TRY(CheckIndexOption(index, name));
   if (IsSasi(index) && (!column.type.is_scalar() || column.kind == Column::Kind::kPartitionKey))

@@ -11,8 +11,7 @@ bool IsSasi(const Index& index);
 /// The value in lower case; "": it is not set.
 std::string IndexOption(const Index& index, const std::string& name);
 /// Gives a new index its class and options. Errors: kInvalid, kConfiguration.
-CqlStatus ConfigureIndex(const Keyspace& keyspace, const Column& column,
-                         const ast::Definition& definition, Index& index);
+CqlStatus ConfigureIndex(const Column& column, const ast::Definition& definition, Index& index);
 
 /// How an index transforms a text before it compares it.
 struct Analyzer {

@@ -19,6 +19,8 @@ constexpr std::uint64_t kDefinitionFormat = 1;
 constexpr std::uint64_t kFormatWithIndexOptions = 2;
 /// Each table is also followed by its views.
 constexpr std::uint64_t kFormatWithViews = 3;
+/// The same layout, for a keyspace with `entries_checked`.
+constexpr std::uint64_t kFormatWithCheckedEntries = 4;
 /// User-defined types are expanded where they are used, so these bound what a few of them can cost.
 constexpr std::size_t kTypeSizeMax = 2000;
 constexpr int kTypeDepthMax = 32;
@@ -293,6 +295,12 @@ ViewRef Keyspace::FindView(std::string_view view) const {
   return {};
 }
 
+bool Keyspace::HasEntries() const {
+  return std::ranges::any_of(tables, [](const auto& one) {
+    return !one.second.indexes.empty() || !one.second.views.empty();
+  });
+}
+
 std::string StoredName(std::string_view keyspace) {
   std::string stored;
   for (const char c : keyspace) {
@@ -341,6 +349,7 @@ placement::TableSchema EncodeSchema(const Keyspace& keyspace) {
     }
     if (!table.views.empty()) format = kFormatWithViews;
   }
+  if (keyspace.entries_checked && keyspace.HasEntries()) format = kFormatWithCheckedEntries;
   PutVarint(out, format);
   PutPairs(out, keyspace.replication);
   PutList(out, keyspace.types, [&](const auto& entry) {
@@ -355,7 +364,7 @@ placement::TableSchema EncodeSchema(const Keyspace& keyspace) {
   PutList(out, keyspace.tables, [&](const auto& entry) {
     const Table& table = entry.second;
     PutTable(out, table, format);
-    if (format == kFormatWithViews) PutViews(out, table);
+    if (format >= kFormatWithViews) PutViews(out, table);
     for (const View& view : table.views)
       schema.tables[view.table.version.id] = {table.version.revision, kIndexGraceSeconds};
     const auto grace_s = static_cast<std::uint32_t>(IntegerOption(table, "gc_grace_seconds"));
@@ -381,12 +390,14 @@ CqlResult<Keyspace> DecodeSchema(const placement::Keyspace& stored) {
   if (schema.revision > 0) {
     VarintReader in(schema.definition);
     const std::uint64_t format = in.Varint();
-    if (format < kDefinitionFormat || format > kFormatWithViews) return Malformed(keyspace);
+    if (format < kDefinitionFormat || format > kFormatWithCheckedEntries)
+      return Malformed(keyspace);
+    keyspace.entries_checked = format == kFormatWithCheckedEntries;
     for (auto& [name, value] : GetPairs(in)) keyspace.replication[name] = std::move(value);
     COT_TRY(GetTypes(in, keyspace));
     for (std::uint64_t count = in.Varint(); count > 0 && in.ok(); --count) {
       COT_ASSIGN(Table table, GetTable(in, keyspace, schema, format));
-      if (format == kFormatWithViews) COT_TRY(GetViews(in, keyspace, schema, table));
+      if (format >= kFormatWithViews) COT_TRY(GetViews(in, keyspace, schema, table));
       keyspace.tables[table.name] = std::move(table);
     }
     if (!in.Finished()) return Malformed(keyspace);

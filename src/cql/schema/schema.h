@@ -38,7 +38,6 @@ struct Index {
   ast::IndexTarget target = ast::IndexTarget::kDefault;  ///< kDefault: of a scalar
   std::string custom_class;
   bool built = false;  ///< it has the rows that were written before it was created
-  // The rest needs Feature::kCqlIndexOptions.
   std::map<std::string, std::string> options{};
   bool scans = false;  ///< it has no entries, and its queries read the table
 };
@@ -57,7 +56,7 @@ struct Table {
   std::vector<tables::ColumnId> dropped_columns;
   ast::Options options;  ///< those that differ from the defaults
   std::vector<Index> indexes;
-  std::vector<View> views;  ///< they need Feature::kCqlViews
+  std::vector<View> views;
 
   std::span<const Column> partition_key() const { return {columns.data(), partition_columns}; }
   std::span<const Column> clustering() const {
@@ -98,8 +97,9 @@ struct Keyspace {
   decltype(keyspace::Promise::data_centers) data_centers;
   std::size_t shards = 1;
   bool durable_writes = true;
-  bool takes_index_options = false;  ///< is set only for a change of the schema
-  bool takes_views = false;          ///< likewise
+  /// Its built indexes and views are known to miss no rows (cql/entry_repair.h). It is stored only
+  /// if there are any, and needs Feature::kCqlCheckedEntries.
+  bool entries_checked = false;
   std::uint64_t revision = 0;
   tables::TableId next_table = 1;
 
@@ -110,6 +110,8 @@ struct Keyspace {
   /// The table that has the index; null: there is none.
   const Table* FindIndexed(std::string_view index) const;
   ViewRef FindView(std::string_view view) const;
+  /// Whether any table has an index or a view.
+  bool HasEntries() const;
   /// Tables and views share their names.
   bool HasTableOrView(std::string_view wanted) const {
     return tables.contains(wanted) || FindView(wanted).view != nullptr;

@@ -4,6 +4,7 @@
 #include <utility>
 #include <vector>
 
+#include "cql/entry_repair.h"
 #include "cql/topology.h"
 #include "door/common/host.h"
 #include "door/cql/connection.h"
@@ -55,6 +56,8 @@ Engine::Host OnReactor(const Engine::Host& first, const Host& host,
 
 CqlDoor::CqlDoor(Engine::Host host)
     : engine_(std::move(host)), acceptor_(engine_.world(), "cql", *this) {}
+
+void CqlDoor::StartEntryRepair() { repairing_.Spawn(::coterie::cql::RepairEntries(&engine_)); }
 
 std::unique_ptr<net::StreamServer::Connection> CqlDoor::Open(
     std::unique_ptr<runtime::Stream> stream) {
@@ -130,9 +133,14 @@ std::unique_ptr<Door> NewDoor(const Host& host) {
                                  return node::AlterKeyspace(&host.control, &host.node.operators(),
                                                             std::move(promise), deadline);
                                }};
-  if (host.lanes == nullptr) return std::make_unique<CqlDoor>(first);
+  if (host.lanes == nullptr) {
+    auto only = std::make_unique<CqlDoor>(first);
+    only->StartEntryRepair();
+    return only;
+  }
   const auto siblings = std::make_shared<Siblings>(node::CountActive(host.lanes->reactors()));
   auto door = std::make_unique<CqlDoor>(OnReactor(first, host, siblings, 0));
+  door->StartEntryRepair();
   siblings->front() = door.get();
   door->acceptor().SpreadOver(
       host.lanes->reactors(), [&host, first, siblings](const node::Reactor& at, std::size_t index) {

@@ -27,6 +27,9 @@ class CqlDoor final : public Door, public net::StreamServer {
   std::unique_ptr<net::StreamServer::Connection> Refuse(std::unique_ptr<runtime::Stream> stream,
                                                         const Error& why) override;
 
+  /// On the first reactor only.
+  void StartEntryRepair();
+
   ::coterie::cql::Engine& engine() { return engine_; }
   ::coterie::cql::Engine* cql_engine() override { return &engine_; }
 
@@ -43,6 +46,7 @@ class CqlDoor final : public Door, public net::StreamServer {
   std::uint64_t connections_ = 0;  // ever
   std::map<std::string_view, Histogram*> durations_;
   runtime::Scope watching_;
+  runtime::Scope repairing_;
   Acceptor acceptor_;  // last: its connections use the rest
 };
 

@@ -6,7 +6,7 @@ namespace coterie::tables {
 namespace {
 
 constexpr std::uint64_t kSingleFlag = 1;
-/// Only sent for a shard that is being split, which needs format version 11.
+/// Only sent for a shard that is being split.
 constexpr std::uint64_t kSalvageFlag = 2;
 constexpr std::uint64_t kEntriesFlag = 4;
 

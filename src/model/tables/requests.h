@@ -62,7 +62,7 @@ struct ReadRequest {
   std::uint64_t now_s = 0;  ///< what has expired by then is left out
   /// For `coterie recover`: a replica that has stopped serving for a split responds too.
   bool salvage = false;
-  /// For a read of entries, from version 12 on: the replica may leave out those that are stale.
+  /// For a read of entries: the replica may leave out those that are stale.
   std::optional<EntrySource> entries_of{};
 };
 

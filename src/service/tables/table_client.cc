@@ -4,7 +4,6 @@
 #include <map>
 #include <utility>
 
-#include "base/feature.h"
 #include "keyspace/tables.h"
 #include "model/tables/token.h"
 #include "node/kind/cells.h"
@@ -154,8 +153,7 @@ Task<Result<Reply>> TableClient::Call(std::string_view keyspace, std::string_vie
                          const std::optional<clock::VersionVector>&) {
       std::string body = CallHeader(to.id, call, *quorums);
       put(body);
-      if (HasFeature(view.map->active_version, Feature::kLeaderlessSplits))
-        PutVarint(body, to.epoch.value);
+      PutVarint(body, to.epoch.value);
       return body;
     };
     placement::Shard among = only.empty() ? shard : WithinDataCenter(*view.map, shard, only);
