@@ -3,7 +3,6 @@
 #include <algorithm>
 #include <utility>
 #include "base/assert.h"
-#include "base/feature.h"
 #include "mesh/rules.h"
 #include "mesh/splits.h"
 
@@ -22,6 +21,7 @@ Status StorePolicy(Draft& draft, const PolicyVersion& next, Reply& reply) {
   }
   Record record = draft.Copy(PolicyKey(service));
   if (record.policy().json() != next.json() ||
+      (next.routes_checked() && !record.policy().routes_checked()) ||
       !std::ranges::equal(record.policy().foreign(), next.foreign())) {
     const std::uint64_t version = record.policy().version() + 1;
     const bool narrows = !Admission::Of(policy, draft.registry().settings().default_deny())
@@ -29,8 +29,7 @@ Status StorePolicy(Draft& draft, const PolicyVersion& next, Reply& reply) {
     const std::uint64_t narrowed = narrows ? version : record.policy().narrowed();
     *record.mutable_policy() = next;
     record.mutable_policy()->set_version(version);
-    if (HasFeature(draft.format(), Feature::kMeshRules))
-      record.mutable_policy()->set_narrowed(narrowed);
+    record.mutable_policy()->set_narrowed(narrowed);
     draft.Put(record);
     record.set_key(HistoryKey(service, version));
     draft.Put(record);

@@ -15,9 +15,7 @@ class Draft {
   static constexpr std::size_t kRegistryBytesMax = 128u << 20;
   static constexpr std::size_t kCommandBytesMax = 3u << 20;
 
-  /// `format` is the cluster's active format version.
-  explicit Draft(Registry& registry, std::uint32_t format = UINT32_MAX)
-      : registry_(registry), format_(format), index_(registry.index()) {}
+  explicit Draft(Registry& registry) : registry_(registry), index_(registry.index()) {}
   Draft(const Draft&) = delete;
   Draft& operator=(const Draft&) = delete;
   ~Draft() { RollBack(0); }
@@ -34,7 +32,6 @@ class Draft {
 
   // For the commands.
   const Registry& registry() const { return registry_; }
-  std::uint32_t format() const { return format_; }
   /// An empty record with that key if there is none.
   Record Copy(const std::string& key) const;
   /// Like Registry::Scan, but stays valid across changes.
@@ -53,7 +50,6 @@ class Draft {
   void RollBack(std::size_t steps);
 
   Registry& registry_;
-  std::uint32_t format_;
   std::uint64_t index_;
   std::vector<Step> steps_;
   std::size_t bytes_ = 0;

@@ -139,7 +139,7 @@ class DiscoveryStream {
 
   /// An empty registry is left alone, since a backup may be about to be restored into it.
   bool MayNoteCalls() const {
-    return client_.workload.dialect == api::Dialect::kEnvoy && plane_.has_rules() &&
+    return client_.workload.dialect == api::Dialect::kEnvoy &&
            plane_.registry().index() != mesh::Registry::kEmptyIndex &&
            client_.caller.May(access::kWrite, mesh::Object::kIdentity, client_.workload.service);
   }

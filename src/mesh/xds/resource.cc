@@ -88,7 +88,6 @@ Result<Workload> Workload::Parse(const Node& node) {
   for (const auto& [address, service] : upstreams) {
     COT_ASSIGN(workload.upstreams.emplace_back(service).listen, ParseSocketAddress(address));
   }
-  // It has a name of its own, so that an older node opens no listener instead of one without TLS.
   workload.gateway_tls = !MetadataOf(node, "tls_gateway").empty();
   const std::string_view gateway =
       MetadataOf(node, workload.gateway_tls ? "tls_gateway" : "gateway");

@@ -14,13 +14,6 @@ namespace {
 using access::kRead;
 using access::kWrite;
 
-std::string GrantKey(Object object, std::string_view name) {
-  constexpr std::array kPrefixes = {"service/", "node/",     "kv/",    "session/", "check/",
-                                    "policy/",  "identity/", "query/", "event/"};
-  return kPrefixes[std::to_underlying(object)] +
-         (object == Object::kKey ? std::string(name) : user_text::Lowercase(name));
-}
-
 Status AuthorizeKeys(const Caller& caller, const KeyTransaction& transaction) {
   for (const KeyOperation& operation : transaction.operations()) {
     const bool tree =
@@ -74,6 +67,7 @@ Status AuthorizePolicy(const Caller& caller, const Registry& registry, PolicyVer
   if (next.json().empty()) return Ok();
   COT_ASSIGN(const Policy policy, ParsePolicy(next.json()));
   for (const std::string& named : NamedServices(policy)) {
+    next.set_routes_checked(true);
     const Status owns = caller.Require(kWrite, Object::kPolicy, named);
     if (owns) continue;
     if (!Invites(*registry.PolicyOf(named), policy.service))
@@ -101,6 +95,13 @@ Status AuthorizeQuery(const Caller& caller, const Registry& registry, QueryChang
 }
 
 }  // namespace
+
+std::string GrantKey(Object object, std::string_view name) {
+  constexpr std::array kPrefixes = {"service/", "node/",     "kv/",    "session/", "check/",
+                                    "policy/",  "identity/", "query/", "event/"};
+  return kPrefixes[std::to_underlying(object)] +
+         (object == Object::kKey ? std::string(name) : user_text::Lowercase(name));
+}
 
 bool Caller::May(access::Access wanted, Object object, std::string_view name, bool tree) const {
   if (!access.on()) return true;

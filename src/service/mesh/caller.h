@@ -23,6 +23,8 @@ enum class Object : std::uint8_t {
   kEvent
 };
 
+std::string GrantKey(Object object, std::string_view name);
+
 /// A client of the mesh. While authentication is disabled, it may do everything.
 struct Caller {
   node::AccessControl& access;

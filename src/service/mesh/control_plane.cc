@@ -1,15 +1,15 @@
 #include "service/mesh/control_plane.h"
 
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 #include <algorithm>
 #include <set>
 #include <tuple>
 #include <utility>
-#include "base/feature.h"
-#include "mesh/fields.h"
 #include "mesh/names.h"
 #include "mesh/rules.h"
 #include "runtime/at_once.h"
+#include "service/mesh/old_routes.h"
 
 namespace coterie::mesh {
 namespace {
@@ -20,34 +20,8 @@ constexpr std::size_t kReportsAtOnce = 128;
 constexpr Duration kSubscribersCheckInterval = 500ms;
 // From this age on, subscribers look at the mirror themselves, each with its own limit.
 constexpr Duration kMirrorLagging = 3s;
-
-/// Leaves out the fields that nodes of format version 10 do not know.
-Status RestrictToVersion10(Command& command) {
-  if (command.has_registration()) {
-    for (Check& check : *command.mutable_registration()->mutable_checks())
-      check.mutable_probe()->clear_failures_before_warning();
-  }
-  if (!command.has_policy()) return Ok();
-  command.mutable_policy()->clear_foreign();
-  // They would drop the whole policy, with its rules.
-  COT_ASSIGN(const Field policy, Field::Parse(command.policy().json()));
-  for (const auto& [given, member] : policy.Members()) {
-    std::string name = user_text::Lowercase(given);
-    std::erase(name, '_');
-    if (name != "requiremtls" && name != "failover") continue;
-    return Fail(ErrorCode::kUnimplemented,
-                fmt::format("Field '{}' needs cluster version 11; upgrade all nodes.", given));
-  }
-  return Ok();
-}
-
-void RestrictToVersion10(Report& report) {
-  for (Report::Traffic& traffic : *report.mutable_traffic()) traffic.clear_denied();
-  for (Report::Proxy& proxy : *report.mutable_proxies()) {
-    proxy.clear_incomplete();
-    proxy.clear_refused();
-  }
-}
+constexpr Duration kOldRoutesCheckInterval = 5s;
+constexpr std::size_t kOldRoutesNamedMax = 10;
 
 }  // namespace
 
@@ -74,12 +48,35 @@ void ControlPlane::Start() {
   writer_.Start();
   checker_.Start();
   scope_.Spawn(WatchForSubscribers());
+  scope_.Spawn(WatchOldRoutes());
+}
+
+Task<void> ControlPlane::WatchOldRoutes() {
+  for (;;) {
+    std::vector<std::string> routes;
+    if (mirror_.shard() && writer_.leads())
+      routes = RoutesWithoutConsent(registry(), *parts_.users.users());
+    if (routes.empty()) {
+      world().Clear(ConditionKind::kRouteWithoutConsent);
+    } else {
+      const std::size_t count = routes.size();
+      routes.resize(std::min(count, kOldRoutesNamedMax));
+      world().Raise(
+          ConditionKind::kRouteWithoutConsent, {},
+          fmt::format("Routes without consent ({}): {}.", count, fmt::join(routes, ", ")));
+    }
+    if (mirror_.shard()) {
+      co_await runtime::Sleep(world().executor(), kOldRoutesCheckInterval);
+    } else {
+      co_await parts_.shards.directory().control().changed().Wait();
+    }
+  }
 }
 
 Task<void> ControlPlane::WatchForSubscribers() {
   Subscriptions& subscriptions = mirror_.subscriptions();
   const auto state = [this] {
-    return std::tuple(parts_.users.users()->revision, has_rules(), mirror_.shard().has_value(),
+    return std::tuple(parts_.users.users()->revision, mirror_.shard().has_value(),
                       registry().index() == Registry::kEmptyIndex);
   };
   bool changed = false;
@@ -113,19 +110,9 @@ void ControlPlane::LogWarnings(const std::vector<std::string>& warnings) {
   }
 }
 
-bool ControlPlane::has_rules() const {
-  return HasFeature(parts_.shards.directory().map()->active_version, Feature::kMeshRules);
-}
-
 Task<Result<Reply>> ControlPlane::Execute(const Caller* caller, Command command) {
   if (caller->access.on()) COT_CO_TRY(co_await Sync());
   COT_CO_TRY(caller->Authorize(registry(), command));
-  if ((command.has_query() || command.has_event()) &&
-      !HasFeature(parts_.shards.directory().map()->active_version, Feature::kConsulQueries)) {
-    co_return Fail(ErrorCode::kUnimplemented,
-                   "Prepared queries and events need cluster version 11; upgrade all nodes.");
-  }
-  if (!has_rules()) COT_CO_TRY(RestrictToVersion10(command));
   co_return co_await writer_.Submit(std::move(command));
 }
 
@@ -133,11 +120,7 @@ Task<Result<std::string>> ControlPlane::ServePeer(std::string body, Instant dead
   PeerRequest request;
   if (!request.ParseFromString(body))
     co_return Fail(ErrorCode::kMalformed, "a request of the service mesh");
-  if (request.report()) {
-    Report report = proxies_.MakeReport();
-    if (!has_rules()) RestrictToVersion10(report);
-    co_return report.SerializeAsString();
-  }
+  if (request.report()) co_return proxies_.MakeReport().SerializeAsString();
   Reply reply;
   if (request.read_index()) {
     COT_CO_ASSIGN(const std::uint64_t index, co_await mirror_.ReadIndex(deadline));
@@ -149,10 +132,10 @@ Task<Result<std::string>> ControlPlane::ServePeer(std::string body, Instant dead
 }
 
 Task<void> ControlPlane::FetchReport(NodeId node, Result<Report>* report) {
-  const node::Directory& directory = parts_.shards.directory();
-  if (node == directory.self()) *report = proxies_.MakeReport();
-  if (node == directory.self() || !HasFeature(directory.map()->active_version, Feature::kMesh))
+  if (node == parts_.shards.directory().self()) {
+    *report = proxies_.MakeReport();
     co_return;
+  }
   PeerRequest request;
   request.set_report(true);
   const auto bytes = co_await parts_.shards.CallNode(

@@ -43,9 +43,6 @@ class ControlPlane {
   Proxies& proxies() { return proxies_; }
   std::set<std::string> LiveNodeNames() const;
 
-  /// Whether the cluster's format version has Feature::kMeshRules.
-  bool has_rules() const;
-
   Task<Status> Sync() { return mirror_.Sync(world().Now() + kRegistryTimeout); }
   /// Authorizes a client's command and submits it. `caller` outlives the task.
   Task<Result<Reply>> Execute(const Caller* caller, Command command);
@@ -59,6 +56,8 @@ class ControlPlane {
  private:
   /// Looks, on behalf of all subscribers, for the changes that concern them and have no topic.
   Task<void> WatchForSubscribers();
+  /// The registry's leader raises the condition for RoutesWithoutConsent.
+  Task<void> WatchOldRoutes();
   Task<Result<std::string>> ServePeer(std::string body, Instant deadline);
   Task<void> FetchReport(NodeId node, Result<Report>* report);
 

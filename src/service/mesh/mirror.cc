@@ -3,7 +3,6 @@
 #include <algorithm>
 #include <utility>
 #include "base/assert.h"
-#include "base/feature.h"
 #include "mesh/mutants.h"
 #include "resilience/backoff.h"
 #include "runtime/memory_budget.h"
@@ -49,8 +48,7 @@ void Mirror::Start() { scope_.Spawn(Run()); }
 std::optional<ShardId> Mirror::shard() const {
   const placement::ClusterMapPtr map = shards_.directory().map();
   const placement::Keyspace* const found = map->Find(kMeshKeyspace);
-  if (found == nullptr || found->shards.empty() || !HasFeature(map->active_version, Feature::kMesh))
-    return std::nullopt;
+  if (found == nullptr || found->shards.empty()) return std::nullopt;
   return found->shards.front().id;
 }
 

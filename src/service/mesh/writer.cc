@@ -3,7 +3,6 @@
 #include <algorithm>
 #include <utility>
 #include "base/assert.h"
-#include "base/feature.h"
 #include "keyspace/redis_database.h"
 #include "mesh/mutants.h"
 #include "model/kv/command_codec.h"
@@ -109,12 +108,6 @@ bool Writer::leads() const {
 
 Task<Status> Writer::CreateKeyspace(Instant deadline) {
   node::Control& control = mirror_.shards().directory().control();
-  while (!HasFeature(control.map()->active_version, Feature::kMesh)) {
-    if (world_.Now() >= deadline)
-      co_return Fail(ErrorCode::kUnimplemented,
-                     "The service mesh needs cluster version 10; upgrade all nodes.");
-    co_await control.changed().WaitUntil(deadline);
-  }
   const keyspace::Promise promise{.name = kMeshKeyspace};
   co_return co_await node::MakeNeededKeyspace(&world_.executor(), &control, promise, deadline,
                                               keyspace::kNoRedisDatabase);
@@ -218,7 +211,7 @@ Writer::Batch Writer::Prepare() {
   Batch batch{.from = registry.index()};
   const bool takes_over = written_ != batch.from;
   if (takes_over) expiry_ = {};
-  Draft draft(registry, mirror_.shards().directory().map()->active_version);
+  Draft draft(registry);
   const bool full = !node::CheckDiskSpace(world_);
   for (; !queue_.empty() && draft.bytes() < kBatchBytes && batch.replies.size() < kBatchCommandsMax;
        queue_.pop_front()) {
@@ -254,9 +247,7 @@ Task<Status> Writer::Commit(const Batch* batch, Instant deadline) {
     if (index == batch->from) co_return Ok();
   } else {
     const auto adds = [](const auto& reply) { return MayAddData(reply.first->command); };
-    const std::uint32_t version = mirror_.shards().directory().map()->active_version;
-    const bool reclaims = std::ranges::none_of(batch->replies, adds) &&
-                          HasFeature(version, Feature::kReclaimingWrites);
+    const bool reclaims = std::ranges::none_of(batch->replies, adds);
     const std::string changes = SerializeChanges(batch->changes, batch->from, batch->to);
     std::string command = reclaims ? kv::EncodeReclaimingTxn(changes) : kv::EncodeTxn(changes);
     COT_CO_ASSIGN(const auto response,

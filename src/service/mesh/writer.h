@@ -31,6 +31,7 @@ class Writer {
   Task<Result<Reply>> Submit(Command command);
   /// On the leader. Also kNotLeader, kOverloaded.
   Task<Result<Reply>> Enqueue(Command command, Instant deadline);
+  bool leads() const;
 
  private:
   struct Request {
@@ -45,7 +46,6 @@ class Writer {
     std::vector<std::pair<std::shared_ptr<Request>, Result<Reply>>> replies;
   };
 
-  bool leads() const;
   Instant WriteDeadline() const;
   Task<Status> CreateKeyspace(Instant deadline);
   Task<void> Run();
