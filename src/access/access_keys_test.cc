@@ -79,7 +79,10 @@ TEST_F(AccessKeysTest, ARestoreSkipsIdsThatAreInUse) {
   const Restored done = *Restore(target, CopyFor(users_, /*passwords=*/true), "secret");
   EXPECT_EQ(done.skipped_access_keys, std::vector<std::string>{"taken"});
   EXPECT_EQ(target.Find("ann")->access_keys, std::vector{Key("free")});
-  EXPECT_FALSE(HasLoginRecords(CopyFor(users_, /*passwords=*/false)));
+  for (const auto& [name, user] : CopyFor(users_, /*passwords=*/false).users) {
+    EXPECT_TRUE(user.access_keys.empty() && user.revoked_tokens.empty()) << name;
+    EXPECT_EQ(user.derived_key_until_s, 0) << name;
+  }
 }
 
 }  // namespace

@@ -222,12 +222,4 @@ Refusal Check(const Users& users) {
   return bytes > kBytesMax ? Refusal::kTooMuch : Refusal::kNone;
 }
 
-bool HasLoginRecords(const Users& users) {
-  return !users.oidc.empty() || std::ranges::any_of(users.users, [](const auto& one) {
-    const User& user = one.second;
-    return !user.access_keys.empty() || user.derived_key_until_s != 0 ||
-           !user.revoked_tokens.empty() || user.is_external();
-  });
-}
-
 }  // namespace coterie::access

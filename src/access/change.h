@@ -64,7 +64,5 @@ inline constexpr std::uint32_t kKeptMax = 604'800;  // a week
 
 /// Whether it may become a cluster's.
 Refusal Check(const Users& users);
-/// Whether it has anything that needs Feature::kLogins.
-bool HasLoginRecords(const Users& users);
 
 }  // namespace coterie::access

@@ -184,16 +184,4 @@ void AssignRoleIds(const Users& before, Users& next, const std::function<std::ui
   });
 }
 
-void ClearDerivedRoleIds(Users& users) {
-  ForEachSqlRole(users, [](const std::string& name, bool user, SqlRole& sql) {
-    if (sql.id == DerivedRoleId(name, user)) sql.id = 0;
-  });
-}
-
-bool HasSqlRoles(const Users& users) {
-  return !users.databases.empty() ||
-         std::ranges::any_of(AllPrincipals(users),
-                             [](const Principal& one) { return one.sql() != SqlRole(); });
-}
-
 }  // namespace coterie::access

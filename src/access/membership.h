@@ -59,9 +59,5 @@ void RemoveMembersOf(Users& users, RoleId id);
 RoleId DrawRoleId(const Users& users, const std::function<std::uint64_t()>& random);
 /// Gives an id to each principal of `next` that has none and is not in `before`.
 void AssignRoleIds(const Users& before, Users& next, const std::function<std::uint64_t()>& random);
-/// Clears each id that is the one which follows from the name, for nodes that store none.
-void ClearDerivedRoleIds(Users& users);
-/// Whether anything in it needs Feature::kSqlOwnership.
-bool HasSqlRoles(const Users& users);
 
 }  // namespace coterie::access

@@ -110,15 +110,5 @@ TEST(Membership, RestoreKeepsIds) {
   EXPECT_NE(IdOfMember(users, "bob"), IdOfMember(saved, "bob"));
 }
 
-// Users from before format version 11 can be restored into a cluster that stores no ids.
-TEST(Membership, OldUsersNeedNoNewFields) {
-  Users saved;
-  std::ignore = AddUser(saved, "ann", {});
-  Users users;
-  std::ignore = Restore(users, saved, "");
-  ClearDerivedRoleIds(users);
-  EXPECT_FALSE(HasSqlRoles(users));
-}
-
 }  // namespace
 }  // namespace coterie::access

@@ -129,11 +129,6 @@ Status CheckProviderExists(const Users& users, std::string_view provider) {
                           provider, names));
 }
 
-bool NeedsProvidersFeature(std::string_view provider, const OidcSettings& settings) {
-  return provider != kDefaultProvider || !settings.device_client_id.empty() ||
-         !settings.program_groups_claim.empty();
-}
-
 std::string ExternalUserName(std::string_view provider, std::string_view name) {
   return provider == kDefaultProvider ? std::string(name) : fmt::format("{}:{}", provider, name);
 }

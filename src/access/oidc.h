@@ -30,8 +30,6 @@ struct OidcClaims {
 const OidcProviders::value_type* FindIssuer(const Users& users, std::string_view issuer);
 /// Error kInvalidArgument.
 Status CheckProviderExists(const Users& users, std::string_view provider);
-/// Whether storing it needs Feature::kOidcProviders.
-bool NeedsProvidersFeature(std::string_view provider, const OidcSettings& settings);
 /// "provider:name", except for the default provider, so that each has its own user names.
 std::string ExternalUserName(std::string_view provider, std::string_view name);
 

@@ -9,7 +9,7 @@ namespace coterie::access {
 /// a restore, and a later user of the same name has another one.
 using RoleId = std::uint32_t;
 
-/// What SQL adds to a user or a role. Anything but the defaults needs Feature::kSqlOwnership.
+/// What SQL adds to a user or a role.
 struct SqlRole {
   enum Attribute : std::uint32_t {
     kNoInherit = 1,  ///< it has the grants of its roles only after SET ROLE

@@ -63,13 +63,12 @@ struct OidcSettings {
   /// How long their logins last; 0: until the ID token expires.
   std::uint32_t session_s = 0;
   std::map<std::string, std::set<std::string>> group_roles{};
-  // The rest needs Feature::kOidcProviders.
   std::string device_client_id{};  ///< the client of `coterie login`; empty: `client_id`
   std::string device_client_secret{};
   std::string program_groups_claim{};  ///< for programs' tokens without `groups_claim`
   friend bool operator==(const OidcSettings&, const OidcSettings&) = default;
 };
-/// By name. No two have the same issuer. Names other than the default need Feature::kOidcProviders.
+/// By name. No two have the same issuer.
 using OidcProviders = std::map<std::string, OidcSettings, std::less<>>;
 inline constexpr std::string_view kDefaultProvider = "default";
 
@@ -88,11 +87,10 @@ struct User {
   /// XORed with its derived access key, so that it keeps the key that it had in a backup
   /// (node/access/access_key.h); "": none. In a backup, which has no secret, it is the key itself.
   std::string access_key_mask{};
-  // Limits that each node applies by itself; 0: none. They need Feature::kUserLimits.
+  // Limits that each node applies by itself; 0: none.
   std::uint32_t connections_max = 0;
   std::uint32_t requests_per_second = 0;
   SqlRole sql{};
-  // The rest needs Feature::kLogins.
   std::vector<StoredAccessKey> access_keys{};
   std::int64_t derived_key_until_s = 0;  ///< when its derived access key expires; 0: never
   /// The tokens that have logged out, by security::TokenId, each with the date until which a node
@@ -126,10 +124,10 @@ struct Users {
   std::map<std::string, User, std::less<>> users;
   std::map<std::string, Role, std::less<>> roles;
   /// By keyspace: the owner and the privileges of a SQL database, which only SQL interprets
-  /// (catalog::DatabaseSecurity). They need Feature::kSqlOwnership.
+  /// (catalog::DatabaseSecurity).
   std::map<std::string, std::string, std::less<>> databases{};
-  OidcProviders oidc{};   ///< need Feature::kLogins
-  ClientQuotas quotas{};  ///< need Feature::kKafkaAdministration
+  OidcProviders oidc{};
+  ClientQuotas quotas{};
   friend bool operator==(const Users&, const Users&) = default;
 
   const User* Find(std::string_view name) const {

@@ -14,8 +14,7 @@ struct Token {
   std::uint64_t since = 0;   ///< access::User::since of whoever it was made for
   std::int64_t until_s = 0;  ///< it is valid until that date, in seconds since the epoch
   bool prolonged = false;    ///< for as long as it is in use
-  /// Distinguishes tokens of the same second, so that one can log out alone. Any but 0 needs
-  /// Feature::kLogins.
+  /// Distinguishes tokens of the same second, so that one can log out alone.
   std::uint64_t nonce = 0;
   friend bool operator==(const Token&, const Token&) = default;
 };

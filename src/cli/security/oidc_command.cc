@@ -72,16 +72,11 @@ void PrintOidcSettings(const Json& oidc) {
 }
 
 Result<Json> PostOidcChange(const OidcOptions& options, Json change) {
-  // At /oidc, a node of version 11 would ignore these fields and change the default provider.
-  const bool plain = options.provider.empty() && options.device_client_id.empty() &&
-                     options.program_groups_claim.empty();
   change.Set("provider", options.provider);
-  return AskCluster(options.cluster,
-                    {.method = "POST",
-                     .path = plain ? "/oidc" : "/oidc-providers",
-                     .query = {},
-                     .body = change.ToText()},
-                    kChangePatience);
+  return AskCluster(
+      options.cluster,
+      {.method = "POST", .path = "/oidc-providers", .query = {}, .body = change.ToText()},
+      kChangePatience);
 }
 
 Result<std::string> ReadClientSecret(const std::string& path) {

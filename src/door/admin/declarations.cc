@@ -50,28 +50,6 @@ Task<Status> SetReadLevel(Call* call, std::string name, std::string level) {
                                     call->deadline);
 }
 
-/// Error kUnimplemented if the cluster's version lacks `feature`, which `action` needs. It waits
-/// briefly, since the nodes of a new cluster have yet to report their versions.
-Task<Status> AwaitFeatureFor(Call* call, Feature feature, std::string_view action) {
-  const Instant give_up =
-      std::min(call->deadline, call->node.world().Now() + std::chrono::seconds(3));
-  while (!HasFeature(call->parts.control->map()->active_version, feature)) {
-    const bool notified = co_await call->parts.control->changed().WaitUntil(give_up);
-    if (!notified) {
-      co_return Fail(
-          ErrorCode::kUnimplemented,
-          fmt::format("{} needs cluster version {}. `coterie status` names the nodes to upgrade.",
-                      action, MinVersionOf(feature)));
-    }
-  }
-  co_return Ok();
-}
-
-Task<Status> AwaitOptionalRedisDatabases(Call* call) {
-  return AwaitFeatureFor(call, Feature::kOptionalRedisDatabase,
-                         "Changing or omitting a Redis database number");
-}
-
 /// Whether all keys of this replica are in the layout of the Redis model.
 Task<Result<bool>> IsConverted(const node::KvClient* replica) {
   COT_CO_ASSIGN(const node::KvStatus status, replica->status());
@@ -145,12 +123,6 @@ AsyncResponse CreateKeyspace(Call* call) {
   if (!promise) co_return Refuse(promise.error());
   const auto level = node::CheckedReadLevel(*promise, declared->read_level.value_or(""));
   if (!level) co_return Refuse(level.error());
-  if (promise->redis_database == keyspace::kNoRedisDatabase) {
-    COT_CO_TRY(co_await AwaitOptionalRedisDatabases(call));
-  }
-  if (!keyspace::IsDefault(promise->placement)) {
-    COT_CO_TRY(co_await AwaitFeatureFor(call, Feature::kPlacement, "A placement"));
-  }
   const std::string name = promise->name;
   if (takes_default) {
     COT_CO_TRY(co_await CreateWithDefaultDatabase(call, std::move(*promise)));
@@ -192,15 +164,6 @@ AsyncResponse AlterKeyspace(Call* call) {
   if (!to) co_return Refuse(to.error());
   const auto level = node::CheckedReadLevel(*to, declared->read_level.value_or(""));
   if (!level) co_return Refuse(level.error());
-  if (to->redis_database != before.redis_database) {
-    COT_CO_TRY(co_await AwaitOptionalRedisDatabases(call));
-  }
-  if (to->placement != before.placement) {
-    COT_CO_TRY(co_await AwaitFeatureFor(call, Feature::kPlacement, "A placement"));
-  }
-  if (keyspace::ConvertsToRedis(before, *to)) {
-    COT_CO_TRY(co_await AwaitFeatureFor(call, Feature::kRedisModel, "The Redis model"));
-  }
   if (name != keyspace::DefaultKeyspaceOf(to->redis_database) &&
       MayTakeFromDefault(*call, to->redis_database)) {
     COT_CO_TRY(co_await AlterToDefaultDatabase(call, *to));

@@ -8,7 +8,6 @@
 #include <utility>
 
 #include "access/rights.h"
-#include "base/feature.h"
 #include "client/json.h"
 #include "door/admin/other_nodes.h"
 #include "keyspace/alteration.h"
@@ -172,7 +171,6 @@ bool MayTakeFromDefault(const Call& call, std::uint32_t redis_database) {
          (redis_database == 0 || keyspace::HoldsRedis(owner->promise)) &&
          keyspace::TraitsOf(owner->promise).model == keyspace::Model::kKv &&
          !keyspace::TraitsOf(owner->promise).appointed &&
-         HasFeature(map->active_version, Feature::kOptionalRedisDatabase) &&
          (rights == nullptr || rights->AllowsAll(access::kAdmin, owner->promise.name));
 }
 

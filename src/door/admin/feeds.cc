@@ -53,12 +53,12 @@ runtime::Task<Result<feed::Page>> VisibleChanges(Call* call, Result<feed::Page> 
 void PrepareForClient(const Call& call, const files::FeedStart& start, feed::Page& page) {
   if (call.name() != keyspace::kFilesKeyspace) return;
   files::DropScannedBelow(start.delivered_below, page);
-  files::EncryptScanPositions(*call.parts.files, FileCaller(call), start, page);
+  files::EncryptScanPositions(FileCaller(call), start, page);
 }
 
 Result<files::FeedStart> DecodePosition(const Call& call, std::string position) {
   if (call.name() != keyspace::kFilesKeyspace) return files::FeedStart{std::move(position)};
-  return files::DecryptScanPosition(*call.parts.files, FileCaller(call), std::move(position));
+  return files::DecryptScanPosition(FileCaller(call), std::move(position));
 }
 
 std::size_t BytesOfChanges(const feed::Page& page) {

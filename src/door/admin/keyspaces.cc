@@ -1,7 +1,6 @@
 #include <fmt/format.h>
 
 #include <algorithm>
-#include "base/feature.h"
 #include "clock/wall_interval.h"
 #include "door/admin/call.h"
 #include "door/admin/cluster_json.h"
@@ -137,9 +136,7 @@ AsyncResponse DropKeyspace(Call* call) {
   node::Control& control = *call->parts.control;
   COT_CO_TRY(
       co_await AwaitEffectsBeforeDrop(call, call->name(), call->Now() + kDropDeliveryTimeout));
-  // Before that version every drop keeps the grants.
-  if (call->Query("keep_grants") == "1" &&
-      HasFeature(control.map()->active_version, Feature::kDropRevokesGrants)) {
+  if (call->Query("keep_grants") == "1") {
     node::SettingName drop{call->name(), node::kDropKeepingGrantsSetting};
     COT_CO_TRY(co_await call->node.operators().Set(std::move(drop), "yes", call->deadline));
   } else {

@@ -184,7 +184,6 @@ Result<OidcFlow> ChooseFlow(Call* call, std::string_view provider, bool device) 
 
 runtime::Task<Status> ChangeLogins(Call* call, node::AccessControl::CheckedEdit edit,
                                    std::string_view action, std::string_view object) {
-  (void)co_await AwaitUserFeature(call, Feature::kLogins);  // without it, TryChange says so
   COT_CO_TRY(
       co_await call->parts.access->TryChange(std::move(edit), call->deadline, call->author()));
   call->parts.access->audit().Note({.door = "admin",

@@ -3,7 +3,6 @@
 #include <algorithm>
 #include <set>
 #include <utility>
-#include "base/feature.h"
 #include "door/admin/call.h"
 #include "door/admin/reply.h"
 #include "mesh/names.h"
@@ -211,15 +210,8 @@ AsyncResponse ChangeMeshSettings(Call* call) {
   if (body["dns_domain"].present())
     settings.set_dns_domain(ReadDnsLabels(body["dns_domain"], true));
   if (body["dns_ttl"].present()) settings.set_dns_ttl_s(body["dns_ttl"].Milliseconds() / 1000);
-  if (const mesh::Field failed = body["failed_agent"]; failed.present()) {
-    const bool critical = failed.Choice({"ignore", "critical"}) == 1;
-    // An older writer would never remove the checks.
-    if (HasFeature(call->parts.control->map()->active_version, Feature::kFailedAgentChecks)) {
-      settings.set_fails_with_agent(critical);
-    } else if (critical) {
-      failed.Refuse("needs cluster version 12");
-    }
-  }
+  if (const mesh::Field failed = body["failed_agent"]; failed.present())
+    settings.set_fails_with_agent(failed.Choice({"ignore", "critical"}) == 1);
   COT_CO_TRY(body.Finish());
   COT_CO_TRY(co_await call->parts.mesh->writer().Submit(std::move(command)));
   co_return co_await GetMeshSettings(call);

@@ -62,7 +62,6 @@ Result<access::OidcSettings> ParseOidcSettings(OidcFields fields) {
 
 runtime::Task<Status> EnableOidc(Call* call, std::string provider, OidcFields fields) {
   COT_CO_ASSIGN(access::OidcSettings settings, ParseOidcSettings(std::move(fields)));
-  COT_CO_TRY(co_await AwaitProviderFeature(call, provider, &settings));
   const Result<node::OidcMetadataPtr> reached =
       co_await call->parts.access->oidc().provider().Fetch(settings.issuer);
   if (!reached) co_return Bad(reached.error().message);
@@ -109,16 +108,6 @@ net::HttpResponse OidcSettingsReply(const access::Users& users) {
 }
 
 }  // namespace
-
-runtime::Task<Status> AwaitProviderFeature(Call* call, std::string_view provider,
-                                           const access::OidcSettings* settings) {
-  if (!access::NeedsProvidersFeature(provider, *settings)) co_return Ok();
-  const bool upgraded = co_await AwaitUserFeature(call, Feature::kOidcProviders);
-  if (upgraded) co_return Ok();
-  co_return Fail(ErrorCode::kUnimplemented,
-                 "A named provider, a device client and a groups claim for programs need format "
-                 "version 12. Finish the upgrade first.");
-}
 
 AsyncResponse GetOidcSettings(Call* call) {
   COT_CO_TRY(CheckServesOidc(*call));

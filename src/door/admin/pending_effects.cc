@@ -5,7 +5,6 @@
 #include <algorithm>
 #include <optional>
 
-#include "base/feature.h"
 #include "keyspace/staging.h"
 #include "node/kind/ranges.h"
 #include "service/relay/layout.h"
@@ -50,8 +49,7 @@ bool DropAwaitsEffects(const Call& call, const std::string& keyspace) {
   const placement::ClusterMapPtr map = call.parts.directory->map();
   const placement::Keyspace* const found = map->Find(keyspace);
   return found != nullptr && found->promise.partition == keyspace::Partition::kRange &&
-         HasFeature(map->active_version, Feature::kSqlEffects) && !keyspace::IsStaged(keyspace) &&
-         !call.parts.control->IsBeingRestored(keyspace) &&
+         !keyspace::IsStaged(keyspace) && !call.parts.control->IsBeingRestored(keyspace) &&
          MayHaveQuorum(call, found->shards.front());
 }
 

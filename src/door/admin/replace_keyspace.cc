@@ -6,7 +6,6 @@
 #include <string>
 #include <utility>
 
-#include "base/feature.h"
 #include "door/admin/pending_effects.h"
 #include "keyspace/redis_database.h"
 #include "keyspace/staging.h"
@@ -84,10 +83,6 @@ AsyncResponse ReplaceKeyspace(Call* call) {
   const std::string source = call->QueryText("with");
   COT_CO_TRY(co_await call->parts.control->Newest(call->deadline));
   const placement::ClusterMapPtr map = call->parts.control->map();
-  if (!HasFeature(map->active_version, Feature::kStagedRestores)) {
-    co_return Fail(ErrorCode::kUnimplemented,
-                   "Replacing a keyspace needs cluster version 12; upgrade all nodes.");
-  }
   const placement::Keyspace* const home = map->KeyspaceOf(wanted.shard);
   if (home == nullptr) co_return Fail(ErrorCode::kNoKeyspace, source);
   const bool repeated = home->promise.name != source;

@@ -1,25 +1,13 @@
 #include "door/admin/restore_progress.h"
 
-#include "base/feature.h"
 #include "door/admin/cluster_json.h"
-#include "door/admin/logins.h"
 #include "node/control/operator_control.h"
 #include "node/control/restore_settings.h"
 #include "node/node.h"
 
 namespace coterie::door::admin {
-namespace {
-
-runtime::Task<Status> RequireResumableRestores(Call* call) {
-  const bool active = co_await AwaitUserFeature(call, Feature::kStagedRestores);
-  if (active) co_return Ok();
-  co_return Fail(ErrorCode::kUnimplemented, "Resuming a restore needs cluster version 12.");
-}
-
-}  // namespace
 
 AsyncResponse GetRestoreProgress(Call* call) {
-  COT_CO_TRY(co_await RequireResumableRestores(call));
   // With an old value, the command would restore a keyspace twice.
   COT_CO_TRY(co_await call->parts.control->Newest(call->deadline));
   const node::PolicyPtr policy = call->node.operators().policy();
@@ -37,7 +25,6 @@ AsyncResponse SetRestoreProgress(Call* call) {
   COT_CO_ASSIGN(auto texts, ParseTexts(call->request.body));
   if (!texts.contains("progress"))
     co_return Fail(ErrorCode::kInvalidArgument, "'progress' is needed.");
-  COT_CO_TRY(co_await RequireResumableRestores(call));
   const node::SettingName setting{"", node::kRestoreProgressSetting};
   const std::string progress = texts["progress"];
   COT_CO_TRY(co_await call->node.operators().Set(setting, progress, call->deadline));

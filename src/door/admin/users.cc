@@ -9,7 +9,6 @@
 #include "access/membership.h"
 #include "access/public_role.h"
 #include "access/restore.h"
-#include "base/feature.h"
 #include "base/text.h"
 #include "door/admin/call.h"
 #include "door/admin/cluster_json.h"
@@ -33,8 +32,6 @@ using Edit = node::AccessControl::Edit;
 using Texts = std::map<std::string, std::string, std::less<>>;
 
 constexpr Duration kExchangePatience = 10s;
-/// A new cluster reaches its newest format version within this time.
-constexpr Duration kNewClusterTimeout = 5s;
 constexpr std::size_t kExchangesMax = 256;
 constexpr std::size_t kLinesMax = 10'000;
 constexpr std::int64_t kTokenMax = 366 * 86'400;
@@ -166,12 +163,6 @@ runtime::Task<Status> ApplyEdit(Call* call, Edit edit) {
   co_return Bad(std::string(access::TextOf(refusal)));
 }
 
-runtime::Task<Status> RequireUserLimits(Call* call) {
-  if (co_await AwaitUserFeature(call, Feature::kUserLimits)) co_return Ok();
-  co_return Fail(ErrorCode::kUnimplemented,
-                 "Users' limits need format version 11. Upgrade all nodes first.");
-}
-
 bool IsRemovalDate(const node::SettingName& setting) {
   return node::IsRemovalMark(setting) || setting == node::SettingName{"", node::kMergedRemovalMark};
 }
@@ -193,26 +184,6 @@ net::HttpResponse CopyUsers(Call* call, bool passwords) {
                     {"passwords", passwords},
                     {"removals", removals},
                     {"copy", security::ToBase64(copy.SerializeAsString())}});
-}
-
-runtime::Task<Status> RequireFeaturesOf(Call* call, const Users* saved) {
-  const Users& from = *saved;
-  const bool has_limits = std::ranges::any_of(from.users, [](const auto& one) {
-    return one.second.connections_max != 0 || one.second.requests_per_second != 0;
-  });
-  if (has_limits || !from.quotas.empty()) COT_CO_TRY(co_await RequireUserLimits(call));
-  if (access::HasSqlRoles(from)) {
-    const bool upgraded = co_await AwaitUserFeature(call, Feature::kSqlOwnership);
-    if (!upgraded) {
-      co_return Fail(ErrorCode::kUnimplemented,
-                     "The backup's users need format version 11. Upgrade all nodes first.");
-    }
-  }
-  if (access::HasLoginRecords(from)) (void)co_await AwaitUserFeature(call, Feature::kLogins);
-  for (const auto& provider : from.oidc) {
-    COT_CO_TRY(co_await AwaitProviderFeature(call, provider.first, &provider.second));
-  }
-  co_return Ok();
 }
 
 /// Refuses the providers' tokens that were issued until now. `removals`, from CopyUsers, covers
@@ -326,10 +297,6 @@ json::Object RestoredJson(const access::Restored& done) {
 AsyncResponse RestoreUsers(Call* call, Texts texts, bool check) {
   COT_CO_ASSIGN(const Users from, CopiedUsersIn(texts));
   const std::string secret = security::RandomBytes(kSecretBytes);
-  const bool has_keys = std::ranges::any_of(
-      from.users, [](const auto& one) { return !one.second.access_key_mask.empty(); });
-  const bool keeps_keys = has_keys && co_await AwaitUserFeature(call, Feature::kRestoredAccessKeys);
-  COT_CO_TRY(co_await RequireFeaturesOf(call, &from));
   const access::RestoreOptions options = RestoreOptionsOf(*call, texts);
   node::AccessControl& control = *call->parts.access;
   access::Restored done;
@@ -347,7 +314,7 @@ AsyncResponse RestoreUsers(Call* call, Texts texts, bool check) {
     const Users before = users;
     COT_ASSIGN(done, access::Restore(users, from, secret, options));
     PrepareDatabaseAccess(*call, before, from, Get(texts, "keyspaces"), users);
-    if (keeps_keys) with_keys = node::ImportAccessKeys(from, done.with_saved_keys, users);
+    with_keys = node::ImportAccessKeys(from, done.with_saved_keys, users);
     return Ok();
   };
   COT_CO_TRY(co_await control.TryChange(restore, call->deadline, call->author()));
@@ -364,16 +331,6 @@ AsyncResponse RestoreUsers(Call* call, Texts texts, bool check) {
 }
 
 }  // namespace
-
-runtime::Task<bool> AwaitUserFeature(Call* call, Feature feature) {
-  node::Control* const cluster = call->parts.control;
-  if (cluster == nullptr) co_return false;
-  const Instant until = call->Now() + kNewClusterTimeout;
-  while (!HasFeature(cluster->map()->active_version, feature) && call->Now() < until)
-    co_await cluster->changed().WaitUntil(until);
-  call->deadline = call->Now() + call->node.config().request_timeout;
-  co_return HasFeature(cluster->map()->active_version, feature);
-}
 
 AsyncResponse ListUsers(Call* call) {
   const TableGrants tables = co_await ReadTableGrants(call);
@@ -419,7 +376,6 @@ AsyncResponse ChangeUsers(Call* call) {
     co_return co_await RestoreUsers(call, texts, /*check=*/what != "restore");
   if (what == "restore_database") co_return co_await RestoreDatabaseAccess(call, texts);
   COT_CO_ASSIGN(Edit edit, EditOf(texts));
-  if (what == "set_limits") COT_CO_TRY(co_await RequireUserLimits(call));
   COT_CO_TRY(co_await ApplyEdit(call, std::move(edit)));
   co_return JsonReply({{"version", call->parts.access->users().revision}});
 }

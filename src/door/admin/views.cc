@@ -10,7 +10,6 @@
 #include <vector>
 
 #include "access/revoke.h"
-#include "base/feature.h"
 #include "base/text.h"
 #include "door/admin/call.h"
 #include "door/admin/pending_effects.h"
@@ -217,9 +216,7 @@ Task<Status> DropStoredView(Call* call) {
 /// A live view has no keyspace whose drop would revoke the grants on its name.
 Task<Status> RevokeGrantsOnLive(Call* call) {
   const placement::ClusterMapPtr map = call->parts.directory->map();
-  const bool revokes = HasFeature(map->active_version, Feature::kDropRevokesGrants) &&
-                       map->Find(call->name()) == nullptr;
-  if (!revokes || call->parts.access == nullptr) co_return Ok();
+  if (map->Find(call->name()) != nullptr || call->parts.access == nullptr) co_return Ok();
   const auto revoke = [call](access::Users& users) {
     access::RemoveGrantsOn(users, call->name());
     return access::Refusal::kNone;

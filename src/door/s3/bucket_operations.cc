@@ -33,20 +33,6 @@ FileStatus ApplyOptions(const Request& request, Bucket& bucket) {
   return {};
 }
 
-/// An older node would ignore these parts of a policy, and so allow more.
-FileStatus RequirePolicyFeatures(const Request& request, const Bucket& bucket) {
-  const auto has_variable = [](std::string_view text) { return text.contains(kUserNameMark); };
-  for (const PolicyStatement& statement : bucket.policy()) {
-    if (std::ranges::any_of(statement.resources(), has_variable))
-      COT_TRY(request.service->Require(Feature::kFilePermissions, "A variable in a policy"));
-    if (statement.deny() && std::ranges::count(statement.users(), kClusterAccount) > 0)
-      COT_TRY(request.service->Require(Feature::kFilePermissions, "A Deny of the account"));
-    if (!statement.conditions().empty())
-      COT_TRY(request.service->Require(Feature::kBucketRules, "Condition in a policy"));
-  }
-  return {};
-}
-
 FileStatus AlterOptions(const Request& request, Bucket& bucket) {
   const std::string confined_to = ConfinedToText(bucket);
   COT_TRY(ApplyOptions(request, bucket));
@@ -135,7 +121,7 @@ AsyncReply OnCreateBucket(Request* request) {
     co_return Refuse(kInvalidArgument, "The layout must be flat or tree.");
   if (user_text::Lowercase(request->Header("x-amz-bucket-object-lock-enabled")) == "true") {
     if (layout != "tree") bucket.set_versioning(Bucket::ENABLED);
-    COT_CO_TRY(EnableLock(*request, bucket));
+    COT_CO_TRY(EnableLock(bucket));
   }
   const FileStatus created = co_await CreateBucket(request->service, bucket, layout == "tree");
   // As in S3's default region, creating one's own bucket again succeeds, unless options would be
@@ -252,11 +238,9 @@ AsyncReply OnPutConfiguration(Request* request) {
     COT_TRY(configuration.set(bucket, text));
     if (configuration.subresource != "policy") return {};
     COT_TRY(CheckPrincipals(bucket, control.users()));
-    if (request->service->Supports(Feature::kFilePermissions)) {
-      AddDeniedRoleIds(bucket, control.users());
-      BindAllowedUsers(bucket, control.users());
-    }
-    return RequirePolicyFeatures(*request, bucket);
+    AddDeniedRoleIds(bucket, control.users());
+    BindAllowedUsers(bucket, control.users());
+    return {};
   };
   co_return co_await Reconfigure(request, configuration.status_of_put, edit);
 }

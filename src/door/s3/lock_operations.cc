@@ -82,8 +82,7 @@ void AddLockHeaders(net::HttpExchange& http, const Object& object) {
   http.Add(kRetainUntilHeader, RetainUntil(object.retention()));
 }
 
-FileStatus EnableLock(const Request& request, Bucket& bucket) {
-  COT_TRY(request.service->Require(Feature::kBucketRules, "Object lock"));
+FileStatus EnableLock(Bucket& bucket) {
   if (bucket.versioning() != Bucket::ENABLED)
     return Refuse({"InvalidBucketState", 409},
                   "Object lock needs a bucket with versioning enabled.");
@@ -122,7 +121,7 @@ AsyncReply OnGetLockConfiguration(Request* request) {
 AsyncReply OnPutLockConfiguration(Request* request) {
   COT_CO_ASSIGN(const std::string xml, co_await ReadDocument(request));
   const auto edit = [&](Bucket& bucket) -> FileStatus {
-    COT_TRY(EnableLock(*request, bucket));
+    COT_TRY(EnableLock(bucket));
     COT_ASSIGN(*bucket.mutable_lock(), ParseLockConfiguration(xml));
     return {};
   };

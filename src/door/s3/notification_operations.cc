@@ -89,7 +89,7 @@ Task<FileStatus> CheckDestination(const Request* request, const NotificationRule
 
 void SetRuleAuthor(const Request& request, const Bucket& bucket, NotificationRule& rule) {
   const auto author = access::FindPrincipal(request.caller.access.users(), request.caller.user());
-  if (!author || !request.service->Supports(Feature::kFilePermissions)) return;
+  if (!author) return;
   rule.mutable_author()->set_id(author->id());
   rule.mutable_author()->set_bucket_admin(request.caller.IsSuperuser(bucket));
 }
@@ -119,7 +119,6 @@ AsyncReply OnGetNotifications(Request* request) {
 
 AsyncReply OnPutNotifications(Request* request) {
   Service& service = *request->service;
-  COT_CO_TRY(service.Require(Feature::kBucketRules, "A notification"));
   COT_CO_ASSIGN(const std::string xml, co_await ReadDocument(request));
   COT_CO_ASSIGN(const pugi::xml_document document, ParseXml(xml, "NotificationConfiguration"));
   COT_CO_TRY(

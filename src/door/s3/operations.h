@@ -39,8 +39,8 @@ inline constexpr Action kPutLegalHold{"PutObjectLegalHold", access::kAdmin};
 /// Applies the x-amz-object-lock headers to a new version. Error InvalidArgument.
 FileStatus ReadLockFields(const Request& request, Fields& fields, Object& object);
 void AddLockHeaders(net::HttpExchange& http, const Object& object);
-/// Errors: NotImplemented before cluster version 11, InvalidBucketState without versioning.
-FileStatus EnableLock(const Request& request, Bucket& bucket);
+/// Error: InvalidBucketState without versioning.
+FileStatus EnableLock(Bucket& bucket);
 /// Whether the request asks to bypass governance mode. If so, the path's guard demands the
 /// permission for that from now on.
 bool GuardBypass(const Request& request, Path& path);

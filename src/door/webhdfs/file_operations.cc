@@ -75,7 +75,6 @@ class BlockChecksums {
 
 FileStatus SetInitialPermission(Request& request, std::uint32_t fallback, Object& object) {
   const std::string& octal = request.query["permission"];
-  if (!request.service->Supports(Feature::kFileAttributes)) return {};
   COT_ASSIGN(const std::uint32_t bits, octal.empty() ? fallback : ParsePermission(octal));
   object.mutable_attributes()->set_permission(bits);
   return {};

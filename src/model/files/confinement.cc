@@ -4,7 +4,6 @@
 #include <cstddef>
 
 #include "base/contains.h"
-#include "base/feature.h"
 #include "model/files/redundancy.h"
 #include "placement/confinement.h"
 #include "placement/data_centers.h"
@@ -42,18 +41,15 @@ std::size_t CrowdingOf(const placement::ClusterMap& map, const Chunk& chunk,
                        std::span<const NodeId> holders, NodeId node) {
   const auto found = map.nodes.find(node);
   if (found == map.nodes.end()) return 0;
-  // Nodes of older releases would move the fragments back.
-  const bool spreads = HasFeature(map.active_version, Feature::kSpreadAllData);
   std::size_t in_data_center = 0;
   std::size_t in_rack = 0;
   for (const NodeId id : holders) {
     const auto holder = map.nodes.find(id);
     if (holder == map.nodes.end()) continue;
     if (DataCenterOf(holder->second) == DataCenterOf(found->second)) ++in_data_center;
-    if (spreads ? InSameRack(holder->second, found->second) : SameSite(map, id, node)) ++in_rack;
+    if (InSameRack(holder->second, found->second)) ++in_rack;
   }
-  if (!spreads && chunk.confined_to().empty()) return in_rack;
-  const std::size_t needs_rack = spreads && in_rack >= chunk.redundancy().parity() ? 1 : 0;
+  const std::size_t needs_rack = in_rack >= chunk.redundancy().parity() ? 1 : 0;
   constexpr std::size_t kBase = kWidthMax + 1;
   return (((needs_rack * kBase) + in_data_center) * kBase) + in_rack;
 }

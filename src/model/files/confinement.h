@@ -23,8 +23,7 @@ std::vector<NodeId> KeepAllowed(const placement::ClusterMap& map, const DataCent
 std::uint32_t CountNodesFor(const placement::ClusterMap& map, const Bucket& bucket);
 
 /// How badly another fragment on `node` would spread the chunk; lower is better. A chunk avoids
-/// depending on one rack, then spreads over data centers, and then over racks. Before version 12,
-/// only a confined chunk spreads over data centers.
+/// depending on one rack, then spreads over data centers, and then over racks.
 std::size_t CrowdingOf(const placement::ClusterMap& map, const Chunk& chunk,
                        std::span<const NodeId> holders, NodeId node);
 /// The first of `candidates` that may store the chunk, is no holder and has the least crowding; 0:

@@ -8,8 +8,8 @@
 #include "access/users.h"
 #include "model/files/rows.h"
 
-// From version 12 on, the `users` of a Deny also list the IDs of the users and roles that it names,
-// so that it still binds them after a rename. A policy's names are UTF-8, and such an entry is not.
+// The `users` of a Deny also list the IDs of the users and roles that it names, so that it still
+// binds them after a rename. A policy's names are UTF-8, and such an entry is not.
 // An Allow has a user's ID in place of the name, so that a later user of that name gets nothing.
 namespace coterie::files {
 

@@ -87,7 +87,6 @@ TEST(FilePlacement, FragmentsAvoidSharedFailureDomains) {
 
 TEST(FilePlacement, FragmentsSpreadOverDataCentersWithoutDependingOnARack) {
   placement::ClusterMap map;
-  map.active_version = 12;
   std::vector<NodeId> all;
   for (const std::string place : {"a1", "a2", "a3", "a4", "b1", "b1"}) {
     placement::testing::AddNode(map, all.emplace_back(all.size() + 1).value, place.substr(1));

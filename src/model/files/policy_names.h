@@ -2,7 +2,7 @@
 
 #include <string_view>
 
-// The parts of a stored policy that depend on the caller. Both belong to version 12.
+// The parts of a stored policy that depend on the caller.
 namespace coterie::files {
 
 /// The account of all users, as in the ARNs of queues and topics. A Deny of it binds every user.

@@ -255,7 +255,7 @@ std::string AccessControl::MakeToken(const Identity& identity, std::optional<Dur
                            .since = identity.since,
                            .until_s = DateSeconds() + seconds,
                            .prolonged = !valid_for.has_value(),
-                           .nonce = store_.stores_logins() ? world_.random().Next() : 0},
+                           .nonce = world_.random().Next()},
                           users_->secret);
 }
 
@@ -312,18 +312,7 @@ Task<Result<Refusal>> AccessControl::Change(Edit edit, Instant deadline, Author 
       for (auto& [name, user] : next->users) user.has_old_name = true;
     }
     if (*next == *from) break;
-    if (!store_.stores_logins() && access::HasLoginRecords(*next)) {
-      co_return Fail(ErrorCode::kUnimplemented,
-                     "OpenID Connect, further access keys and logout need format version 11. "
-                     "Finish the upgrade first.");
-    }
-    if (store_.stores_sql_roles()) {
-      access::AssignRoleIds(*from, *next, [this] { return world_.random().Next(); });
-    } else {
-      access::ClearDerivedRoleIds(*next);
-      if (access::HasSqlRoles(*next))
-        co_return Fail(ErrorCode::kUnimplemented, "SQL's roles need format version 11.");
-    }
+    access::AssignRoleIds(*from, *next, [this] { return world_.random().Next(); });
     if (const Refusal too_much = access::Check(*next); too_much != Refusal::kNone)
       co_return too_much;
     const Status replaced = co_await store_.ReplaceUsers(next, deadline);

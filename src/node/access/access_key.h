@@ -25,7 +25,7 @@ std::optional<AccessKey> PreferredAccessKey(AccessControl& access, const std::st
 /// Adds the users' access keys to `copy`, which is from access::CopyFor, for an encrypted backup.
 void ExportAccessKeys(const access::Users& users, access::Users& copy);
 /// Gives the `restored` users the access keys that `copy` has of them, and returns the names of
-/// those. Requires: Feature::kRestoredAccessKeys.
+/// those.
 std::vector<std::string> ImportAccessKeys(const access::Users& copy,
                                           const std::vector<std::string>& restored,
                                           access::Users& users);

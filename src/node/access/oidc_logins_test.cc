@@ -243,22 +243,6 @@ TEST_F(OidcLoginsTest, RevocationsAreForgottenOnlyAfterTheirTokens) {
   EXPECT_FALSE(control().ByToken(second));
 }
 
-// Nodes of format version 10 can read every token and record until the upgrade is finished.
-TEST_F(OidcLoginsTest, NothingNewIsWrittenBeforeTheUpgrade) {
-  ASSERT_TRUE(Change([](access::Users& users) {
-    access::RemoveProvider(users, "default");
-    users.users["root"].sql = {};
-    return Ok();
-  }));
-  fake_->store.upgraded = false;
-  const std::string token = control().MakeToken(control().ByCertificate("root").value());
-  EXPECT_EQ(security::ReadToken(token, "secret").value().nonce, 0U);
-  const Status revoked = Await(control().LogOut(control().ByToken(token).value(), Instant::max()));
-  ASSERT_FALSE(revoked);
-  EXPECT_EQ(revoked.error().code, ErrorCode::kUnimplemented);
-  EXPECT_FALSE(access::HasLoginRecords(control().users()));
-}
-
 TEST(OidcProviderUrl, NeedsTlsBeyondLoopback) {
   for (const char* url : {"https://id.example/realm", "http://localhost:8080", "http://[::1]:80"})
     EXPECT_TRUE(ParseProviderUrl(url)) << url;

@@ -60,8 +60,6 @@ Task<FileResult<ConvertedBuckets>> ConvertBucketPage(Metadata* metadata,
 
 Task<Result<ConvertedBuckets>> ConvertBuckets(Service* service, BucketConversion conversion,
                                               std::string from) {
-  // Until then no node may store a user's ID in a bucket.
-  if (!service->Supports(Feature::kFilePermissions)) co_return ConvertedBuckets();
   FileResult<ConvertedBuckets> converted =
       co_await Transact(service, ConvertBucketPage, conversion, &from);
   if (converted) co_return std::move(*converted);

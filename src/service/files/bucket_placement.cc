@@ -61,9 +61,6 @@ std::string ConfinedToText(const Bucket& bucket) {
 
 FileStatus CheckBucketPlacement(const Service& service, const Bucket& bucket) {
   if (bucket.confined_to().empty() && bucket.leaders_in().empty()) return {};
-  if (!service.Supports(Feature::kPlacement))
-    return Refuse(kUnavailable,
-                  "A bucket's placement needs cluster version 11; upgrade all nodes.");
   const placement::ClusterMapPtr map = service.directory().map();
   const keyspace::Placement bytes{
       .confined_to = {bucket.confined_to().begin(), bucket.confined_to().end()}};

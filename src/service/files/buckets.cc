@@ -65,18 +65,13 @@ Task<FileStatus> CreateBucket(Service* service, Bucket bucket, bool tree) {
   COT_CO_TRY(CheckBucketName(bucket.name()));
   node::Control& control = service->directory().control();
   const Instant deadline = service->world().Now() + kCreateKeyspaceTimeout;
-  while (!HasFeature(control.map()->active_version, Feature::kFiles)) {
-    const bool changed = co_await control.changed().WaitUntil(deadline);
-    if (!changed)
-      co_return Refuse(kUnavailable, "File storage needs cluster version 10; upgrade all nodes.");
-  }
   const keyspace::Promise promise{.name = keyspace::kFilesKeyspace,
                                   .partition = keyspace::Partition::kRange};
   COT_CO_TRY(co_await node::MakeNeededKeyspace(&service->world().executor(), &control, promise,
                                                deadline, keyspace::kNoRedisDatabase));
   if (!bucket.has_redundancy()) {
     *bucket.mutable_redundancy() = DefaultRedundancy(CountNodesFor(*control.map(), bucket));
-    bucket.set_default_redundancy(service->Supports(Feature::kDefaultReplicas));
+    bucket.set_default_redundancy(true);
   }
   COT_CO_TRY(CheckRedundancy(*service, bucket.redundancy()));
   COT_CO_TRY(CheckBucketPlacement(*service, bucket));

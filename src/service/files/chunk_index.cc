@@ -85,9 +85,7 @@ Task<FileStatus> UnindexIfRemoved(Service* service, const txn::Item* row) {
 
 }  // namespace
 
-bool UsesChunkIndex(const Service& service) {
-  return service.directory().map()->large && service.Supports(Feature::kChunksByNode);
-}
+bool UsesChunkIndex(const Service& service) { return service.directory().map()->large; }
 
 Status IndexFragment(Metadata& metadata, std::string_view id, const Fragment& fragment) {
   if (!UsesChunkIndex(metadata.service)) return Ok();

@@ -76,7 +76,6 @@ std::optional<Redundancy> ConversionCounts::Add(const Chunk& chunk, bool in_care
 }
 
 bool Converter::Observe(const std::vector<Bucket>& buckets, const ConversionCounts& counts) {
-  if (!service_.Supports(Feature::kChunkConversions)) return false;
   const std::uint64_t now_ms = std::max<std::uint64_t>(service_.NowMs(), 1);
   const bool had_work = has_work();
   bool any_altered = false;

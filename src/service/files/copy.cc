@@ -75,10 +75,8 @@ using ChunkRows = std::vector<std::pair<std::string, Chunk>>;
 Task<FileResult<std::optional<ChunkRows>>> PlanSharing(Metadata* metadata, const Entry* source,
                                                        const Bucket* destination) {
   const Object& object = *source->object;
-  if (!metadata->service.Supports(Feature::kSharedBlobs) || object.size() <= kInlineBytesMax ||
-      object.blobs_size() > kSharedRowsMax) {
+  if (object.size() <= kInlineBytesMax || object.blobs_size() > kSharedRowsMax)
     co_return std::nullopt;
-  }
   ChunkRows rows;
   if (source->bucket.name() == destination->name()) co_return rows;
   if (!std::ranges::equal(source->bucket.confined_to(), destination->confined_to()))

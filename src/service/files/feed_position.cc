@@ -5,7 +5,6 @@
 #include <utility>
 
 #include "base/coding.h"
-#include "base/feature.h"
 #include "base/text.h"
 #include "model/files/rows.h"
 #include "security/scram.h"
@@ -21,10 +20,6 @@ namespace {
 /// that, it precedes FeedStart::delivered_below.
 constexpr char kScanMark = '~';
 
-bool NeedsEncryptedPositions(const Service& service, const Caller& caller) {
-  return service.Supports(Feature::kFilePermissions) && !SeesAllEvents(caller);
-}
-
 security::Seal PositionCipher(const Caller& caller) {
   return security::Seal(security::Sign(caller.access.users().secret + "feed position", "key"));
 }
@@ -39,9 +34,8 @@ std::string WithoutObjectName(const std::string& row) {
 
 }  // namespace
 
-void EncryptScanPositions(const Service& service, const Caller& caller, const FeedStart& start,
-                          feed::Page& page) {
-  if (!NeedsEncryptedPositions(service, caller) && start.delivered_below.empty()) return;
+void EncryptScanPositions(const Caller& caller, const FeedStart& start, feed::Page& page) {
+  if (SeesAllEvents(caller) && start.delivered_below.empty()) return;
   const security::Seal cipher = PositionCipher(caller);
   const auto encrypt = [&cipher, &start](std::string& position) {
     const std::size_t mark = position.find(kScanMark);
@@ -56,14 +50,13 @@ void EncryptScanPositions(const Service& service, const Caller& caller, const Fe
   for (feed::Change& change : *page.mutable_changes()) encrypt(*change.mutable_position());
 }
 
-Result<FeedStart> DecryptScanPosition(const Service& service, const Caller& caller,
-                                      std::string position) {
+Result<FeedStart> DecryptScanPosition(const Caller& caller, std::string position) {
   const std::size_t mark = position.find(kScanMark);
   if (mark == std::string::npos) return FeedStart{std::move(position)};
   const std::string head = position.substr(0, mark + 1);
   std::string rest = position.substr(mark + 1);
   if (!rest.starts_with(kScanMark)) {
-    if (!NeedsEncryptedPositions(service, caller)) return FeedStart{std::move(position)};
+    if (SeesAllEvents(caller)) return FeedStart{std::move(position)};
     // Version 11 gave out such positions. If a client could choose where in a bucket a page starts,
     // it could find a hidden name by bisection.
     const std::optional<std::string> row = text::HexDecode(rest);

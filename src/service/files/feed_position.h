@@ -6,10 +6,9 @@
 #include "coterie/feed.pb.h"
 
 // A position in a feed's initial scan contains the key of a stored row, which the client may not be
-// allowed to list. From version 12 on, a client whose events are filtered gets that key encrypted.
+// allowed to list. A client whose events are filtered gets that key encrypted.
 namespace coterie::files {
 
-class Service;
 struct Caller;
 
 struct FeedStart {
@@ -19,9 +18,7 @@ struct FeedStart {
 };
 
 /// Error kFeedPosition.
-Result<FeedStart> DecryptScanPosition(const Service& service, const Caller& caller,
-                                      std::string position);
-void EncryptScanPositions(const Service& service, const Caller& caller, const FeedStart& start,
-                          feed::Page& page);
+Result<FeedStart> DecryptScanPosition(const Caller& caller, std::string position);
+void EncryptScanPositions(const Caller& caller, const FeedStart& start, feed::Page& page);
 
 }  // namespace coterie::files

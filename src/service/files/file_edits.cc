@@ -70,7 +70,6 @@ Task<FileStatus> MoveBlobs(Metadata* metadata, const Bucket* to, Object* object,
 
 Task<FileStatus> SetAttributes(Metadata* metadata, const Path* path,
                                const FileAttributes* changes) {
-  COT_CO_TRY(metadata->service.Require(Feature::kFileAttributes, "Setting attributes"));
   COT_CO_ASSIGN(Entry entry, co_await Stat(metadata, path));
   if (path->key.empty()) {
     entry.bucket.mutable_root_attributes()->MergeFrom(*changes);
@@ -125,11 +124,10 @@ Task<FileStatus> Truncate(Service* service, const Path* path, std::uint64_t size
 
 Task<FileStatus> MoveToBucket(Metadata* metadata, const Bucket* from, const Bucket* to,
                               Object* object) {
-  if (!metadata->service.Supports(Feature::kChunkConversions) || to->root().empty() ||
-      !std::ranges::equal(from->confined_to(), to->confined_to())) {
+  if (to->root().empty() || !std::ranges::equal(from->confined_to(), to->confined_to())) {
     co_return Refuse(kInvalidRequest,
-                     "A rename to another top-level directory needs cluster version 11, and a tree "
-                     "bucket that is confined to the same data centers.");
+                     "A rename to another top-level directory needs a tree bucket that is confined "
+                     "to the same data centers.");
   }
   if (to->full()) co_return Refuse(kQuotaExceeded, "The bucket has reached its quota.");
   std::size_t rows = 0;

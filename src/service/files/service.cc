@@ -54,12 +54,6 @@ bool Service::IsBeingRestored() const {
   return directory().control().IsBeingRestored(keyspace::kFilesKeyspace);
 }
 
-FileStatus Service::Require(Feature feature, std::string_view what) const {
-  if (Supports(feature)) return {};
-  return Refuse(kNotImplemented, fmt::format("{} needs cluster version {}; upgrade all nodes.",
-                                             what, MinVersionOf(feature)));
-}
-
 std::uint64_t Service::NowMs() const { return clock::MiddleMs(world_.DateNow()); }
 
 std::string Service::NewId() const {

@@ -74,8 +74,6 @@ class Service {
   bool Supports(Feature feature) const {
     return HasFeature(directory().map()->active_version, feature);
   }
-  /// The same, for a request. Error NotImplemented, which names `what`.
-  FileStatus Require(Feature feature, std::string_view what) const;
   /// As of the node's start.
   const node::NodeConfig& config() const { return config_; }
   NodeId self() const { return directory().self(); }

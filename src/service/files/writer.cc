@@ -47,7 +47,7 @@ Status PutLease(Metadata& metadata, std::string_view blob, std::optional<Duratio
   Garbage garbage;
   garbage.set_due_ms(metadata.now_ms + lease.value_or(Duration()) / 1ms);
   garbage.set_collecting(!lease);
-  garbage.set_uploading(metadata.service.Supports(Feature::kMarkedUploads));
+  garbage.set_uploading(true);
   return metadata.Put(RowKey(Table::kGarbage, blob), garbage);
 }
 
@@ -91,7 +91,7 @@ class ChunkWriter {
   /// Nodes that cannot create their fragment, as with full disks, are replaced by others.
   Task<FileStatus> Open(const Bucket* bucket, std::uint64_t expected, bool first) {
     chunk_.set_size(static_cast<std::uint32_t>(std::min<std::uint64_t>(expected, kChunkBytes)));
-    if (service_.Supports(Feature::kChunkConversions)) chunk_.add_buckets(bucket->name());
+    chunk_.add_buckets(bucket->name());
     *chunk_.mutable_confined_to() = bucket->confined_to();
     std::vector<NodeId> usable = AllowedNodes();
     std::ranges::partition(usable, [this](NodeId node) { return node == service_.self(); });

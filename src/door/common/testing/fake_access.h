@@ -15,9 +15,7 @@ class FakeUserStore final : public node::UserStore {
   explicit FakeUserStore(runtime::Executor& executor) : changed_(executor) {}
 
   access::UsersPtr users() const override { return users_; }
-  bool stores_sql_roles() const override { return upgraded; }
   bool stores_widened_rights() const override { return upgraded; }
-  bool stores_logins() const override { return upgraded; }
   bool upgraded = true;  ///< set by tests
   runtime::Notification& changed() override { return changed_; }
   runtime::Task<Status> Newest(Instant) override {
