@@ -26,14 +26,6 @@ Task<Status> StartEncryption(encryption::NodeEncryption* encryption, node::Node*
   for (const std::string& directory : former_chunk_directories) {
     encryption->files()->keys.AddChunkDirectory(directory);
   }
-  // Until its version has risen, a node can go back to its old release, and those before version 11
-  // cannot read encrypted files. An encrypted node may have such a map while it replays the log.
-  const placement::ClusterMapPtr map = node->control().map();
-  if (map->version != 0 && map->active_version < 11 && !encryption->files()->keys.encrypting()) {
-    co_return Fail(ErrorCode::kInvalidConfig,
-                   "This node's data is too old to be encrypted. Upgrade the cluster without "
-                   "encryption_key_file and encryption_key_command, and then add the key.");
-  }
   co_return co_await encryption->Start([node] { return node->config().move_rate; });
 }
 
