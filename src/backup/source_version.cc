@@ -4,6 +4,7 @@
 
 #include <algorithm>
 
+#include "base/feature.h"
 #include "client/process.h"
 #include "node/host/config.h"
 #include "resilience/backoff.h"
@@ -11,7 +12,6 @@
 namespace coterie::cli {
 namespace {
 
-constexpr std::uint32_t kPreviousReleaseVersion = node::kNewestVersion - 1;
 constexpr Duration kActivationTimeout = 5s;
 
 /// Waits briefly for `wanted`, since a node that has just started may have an old map, or none.
@@ -21,7 +21,7 @@ Result<std::uint32_t> AwaitActiveVersion(const ClusterChoice& cluster, std::uint
     COT_ASSIGN(const Json status,
                AskCluster(cluster, {.method = "GET", .path = "/status"}, kChangePatience));
     const auto active = static_cast<std::uint32_t>(status["active_version"].Int());
-    if (active < std::max(wanted, kPreviousReleaseVersion) && MonotonicNow() < give_up) continue;
+    if (active < std::max(wanted, kPreviousVersion) && MonotonicNow() < give_up) continue;
     COT_TRY(CheckSupportedVersion(active));
     return active;
   }
@@ -30,12 +30,11 @@ Result<std::uint32_t> AwaitActiveVersion(const ClusterChoice& cluster, std::uint
 }  // namespace
 
 Status CheckSupportedVersion(std::uint32_t active_version) {
-  if (active_version >= kPreviousReleaseVersion && active_version <= node::kNewestVersion)
-    return Ok();
+  if (active_version >= kPreviousVersion && active_version <= node::kNewestVersion) return Ok();
   return Fail(ErrorCode::kUnimplemented,
               fmt::format("The cluster's format version is {}, and this `coterie` works with {} "
                           "and {}. Use the `coterie` of the cluster's release.",
-                          active_version, kPreviousReleaseVersion, node::kNewestVersion));
+                          active_version, kPreviousVersion, node::kNewestVersion));
 }
 
 Result<std::uint32_t> SupportedVersionOf(const ClusterChoice& cluster) {

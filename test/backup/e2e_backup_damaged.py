@@ -41,7 +41,6 @@ def an_unreadable_keyspace_is_named_and_added_later():
         for document in (made.json(), manifest_of(first), json.loads(does(demo, "backup", "list", first, "--output", "json"))[0]):
             claim(not document["complete"] and [each["name"] for each in document["unreadable"]] == ["lone"], "so does JSON", document)
             claim([each["name"] for each in document["keyspaces"]] == ["safe"], "the rest is saved", document)
-        claim(manifest_of(first)["format"] == 3, "releases that know formats 1 and 2 refuse it")
         listed = does(demo, "backup", "list", first)
         claim("NOT COMPLETE" in listed and "UNREADABLE" in listed, "the list shows it", listed)
         verified = demo.coterie("backup", "verify", first)
@@ -59,7 +58,6 @@ def an_unreadable_keyspace_is_named_and_added_later():
         incremental = demo.coterie("backup", "create", second, "--keyspace", "lone,safe", "--since", first)
         claim(incremental.code == 0 and "copied in full" in incremental.err, "an incremental backup has all of it", incremental)
         claim(json.loads(does(demo, *create))["complete"], "the same command completes the first")
-        claim(manifest_of(first)["format"] == 2, "which every release can read then")
         for directory in (first, second):
             does(demo, "backup", "verify", directory)
             does(demo, "backup", "restore", directory, "--keyspace", "lone", "--as", directory.name)

@@ -2,7 +2,6 @@
 """An incremental backup of SQL or files reads and writes only what has changed, and has the same records as a full one."""
 
 import contextlib
-import json
 import os
 import random
 import threading
@@ -23,8 +22,6 @@ class Chain:
 
     def __init__(self, demo, keyspace):
         self.demo, self.keyspace, self.count = demo, keyspace, 0
-        wait_for("version 12 is active",
-                 lambda: all(json.loads(demo.admin_request(name, "/status"))["active_version"] >= 12 for name in demo.nodes))
         self.full = self.last = self.create()
 
     def create(self, *more):

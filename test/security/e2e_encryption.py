@@ -13,7 +13,7 @@ from pathlib import Path
 import psycopg2
 import redis
 
-from demo_cluster import BINARY, NETWORK, DemoCluster, claim, does, main, run, wait_for
+from demo_cluster import BINARY, NETWORK, claim, does, main, run, wait_for
 from golden import cql
 from support.data_models import CLIENTS, ERRORS, S3, Bucket, Cql, Etcd, Events, Queue, RedisModel, Registry, Sql, Topic, retried
 from support.procedures import Cluster, Table
@@ -215,23 +215,6 @@ def markers_vanish_through_every_protocol():
         claim(old not in told and new not in told, "no key is in the log or the status")
 
 
-def a_held_version_delays_encryption():
-    settings = {"HOLD_VERSION": "10", "WAL_SEGMENT_BYTES": "1MiB", "ENCRYPTION_KEY_COMMAND": f"echo {secrets.token_hex(32)}"}
-    with DemoCluster(1, environment={f"COTERIE_{name}": value for name, value in settings.items()}) as demo:
-        client, host = Etcd(), demo.nodes["n1"]["address"]
-        markers = mark([client])
-        retried("a value is written", lambda: client.put(host, 1))
-        files = contents(demo.directory / "n1")
-        claim(states(demo, "status")["n1"]["state"] == "waiting", "the node waits")
-        claim(visible(files, markers) and not any(one.startswith(MAGIC) for one in files.values()), "version 10 can read every file")
-        claim(demo.coterie("encryption", "rotate").code == 4, "there is no key to rotate")
-        does(demo, "upgrade", "finalize")
-        wait_for("encryption begins", lambda: states(demo, "status")["n1"]["state"] != "waiting")
-        client.put(host, 2)
-        claim_encrypted(demo, markers)
-        claim(client.read(host, []) == [(number, client.value(number)) for number in (1, 2)], "the values are intact")
-
-
 def keep_engines_busy(cluster, stopping):
     """Writes enough for flushes, compactions and new log segments, so that a rotation meets them."""
     while not stopping.wait(0.02):
@@ -329,7 +312,6 @@ def a_lost_key_file_is_reported():
 if __name__ == "__main__":
     main(
         markers_vanish_through_every_protocol,
-        a_held_version_delays_encryption,
         crashes_during_rotations_lose_nothing,
         new_nodes_need_a_key_and_full_disks_only_delay,
         a_lost_key_file_is_reported,

@@ -196,15 +196,7 @@ def a_removal_survives_a_restart_and_admits_the_next_token():
             claim(response.status == 401 and "was removed" in response.body["message"], "the earlier tokens stay refused", response)
 
 
-def new_settings_wait_for_the_upgrade():
-    with SingleSignOn(nodes=1, environment={"COTERIE_HOLD_VERSION": "11"}) as demo:
-        for option in ("--provider", "--device-client-id", "--program-groups-claim"):
-            done = demo.try_as_root("auth", "oidc", "enable", "--issuer", demo.provider.issuer, "--client-id", "coterie", option, "x")
-            claim(done.code != 0 and "format version 12" in done.err, f"{option} is refused", done)
-        claim(get(demo.provider.token("ann")).status == 200, "the default provider works")
-
-
 if __name__ == "__main__":
     main(the_console_logs_in_and_out, the_command_logs_in_with_a_device_code, librdkafka_reauthenticates,
-         a_provider_needs_a_trusted_certificate, logins_survive_a_restart_and_a_restore, new_settings_wait_for_the_upgrade,
+         a_provider_needs_a_trusted_certificate, logins_survive_a_restart_and_a_restore,
          a_removal_survives_a_restart_and_admits_the_next_token)

@@ -105,11 +105,7 @@ def active_versions(demo):
 
 def finalize(cluster):
     does(cluster, "upgrade", "finalize")
-    hosts = [node["address"] for node in cluster.nodes.values()]
-    wait_for(
-        "every node has the new version",
-        lambda: all(json.loads(request(host, ADMIN, "GET", "/status"))["active_version"] > 10 for host in hosts),
-    )
+    wait_for("every node has the new version", lambda: active_versions(cluster) == {NEWEST_VERSION})
 
 
 class Outcome(enum.Enum):

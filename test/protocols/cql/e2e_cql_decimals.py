@@ -2,10 +2,9 @@
 """Decimal clustering values keep their scale, although equal values name the same row."""
 
 import json
-import urllib.request
 
 from demo_cluster import DemoCluster, claim, does, main, wait_for
-from protocols.cql.e2e_cql import REPLICATION, connect, error_of
+from protocols.cql.e2e_cql import REPLICATION, connect
 
 KEYED = "AS SELECT * FROM t WHERE k IS NOT NULL AND d IS NOT NULL"
 
@@ -22,12 +21,7 @@ def check(demo, query, *expected):
     claim(found == list(expected), f"{query} returns {expected}", found)
 
 
-def get(demo, path):
-    with urllib.request.urlopen(f"http://{demo.nodes['n1']['address']}:7070{path}", timeout=120) as response:
-        return json.load(response)
-
-
-def the_scale_waits_for_version_12(demo):
+def create_tables(demo):
     demo.session = connect(demo, keyspace=None, schema_metadata_enabled=False)
     execute(
         demo,
@@ -37,14 +31,7 @@ def the_scale_waits_for_version_12(demo):
         f"CREATE MATERIALIZED VIEW by_d {KEYED} PRIMARY KEY (d, k)",
         "INSERT INTO t (k, d) VALUES (0, 9.50)",
     )
-    check(demo, "SELECT d FROM t", "9.5")
-    claim("version 12" in demo.coterie("mesh", "settings", "failed_agent=critical").err, "failed_agent waits too")
-    execute(demo, "CREATE TABLE granted (k int PRIMARY KEY)", "CREATE ROLE heirs", "GRANT SELECT ON granted TO heirs")
-    error = error_of(demo.session, "DROP TABLE granted")
-    claim("Revoke the grants" in str(error), "a DROP that would leave grants behind is refused", error)
-    execute(demo, "REVOKE SELECT ON granted FROM heirs", "DROP TABLE granted")
-    does(demo, "upgrade", "finalize")
-    wait_for("version 12 is active", lambda: get(demo, "/status")["active_version"] >= 12)
+    check(demo, "SELECT d FROM t", "9.50")
 
 
 def every_write_keeps_the_scale(demo):
@@ -90,9 +77,9 @@ def backups_and_feeds_have_these_rows(demo):
 
 if __name__ == "__main__":
     main(
-        the_scale_waits_for_version_12,
+        create_tables,
         every_write_keeps_the_scale,
         the_scale_lasts_as_long_as_its_row,
         backups_and_feeds_have_these_rows,
-        cluster=DemoCluster(nodes=1, environment={"COTERIE_HOLD_VERSION": "11", "COTERIE_REACTORS": "1"}),
+        cluster=DemoCluster(nodes=1, environment={"COTERIE_REACTORS": "1"}),
     )

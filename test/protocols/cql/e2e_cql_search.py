@@ -122,9 +122,6 @@ def cassandra_gives_the_expected_results():
 def queries_give_the_expected_results(demo):
     connect(demo, keyspace=None).execute(KEYSPACE)
     session = connect(demo)
-    session.execute("CREATE TABLE early (k int PRIMARY KEY, t text)")
-    claim("version 11" in str(error_of(session, f"CREATE INDEX ON early (t) {SASI} {{}}")), "SASI waits for the active version")
-    does(demo, "upgrade", "finalize")
     check_queries(session)
     statement = session.execute("DESCRIBE INDEX by_name").one()[-1]
     claim("WITH OPTIONS = {'ascii': 'false', 'case_sensitive': 'false', " in statement, "DESCRIBE shows the options", statement)
@@ -161,5 +158,9 @@ def vector_search_is_exact_across_pages(demo):
 if __name__ == "__main__":
     if os.environ.get("PEER"):
         main(cassandra_gives_the_expected_results)
-    held = DemoCluster(nodes=1, environment={"COTERIE_HOLD_VERSION": "10"})
-    main(queries_give_the_expected_results, restored_indexes_keep_their_options, vector_search_is_exact_across_pages, cluster=held)
+    main(
+        queries_give_the_expected_results,
+        restored_indexes_keep_their_options,
+        vector_search_is_exact_across_pages,
+        cluster=DemoCluster(nodes=1),
+    )

@@ -141,8 +141,6 @@ def cassandra_behaves_as_expected():
 def views_follow_their_table(demo):
     connect(demo, keyspace=None).execute(f"CREATE KEYSPACE app WITH {REPLICATION}")
     session = connect(demo)
-    claim("version 11" in str(error_of(session, f"{CREATE} * FROM t WHERE {KEYED} PRIMARY KEY (c, p)")), "views wait for version 11")
-    does(demo, "upgrade", "finalize")
     check_drawn_writes(session)
     check_definitions(session)
     claim(error_of(session, f"INSERT INTO u (p, c, v) VALUES (9, 9, '{'x' * 70_000}')"), "a value that is too long for a key is refused")
@@ -256,5 +254,5 @@ if __name__ == "__main__":
         a_cleanup_that_outlasts_a_restore_deletes_nothing,
         views_survive_a_restore_and_a_lost_node,
         a_view_has_the_permissions_of_its_table,
-        cluster=DemoCluster(environment={"COTERIE_HOLD_VERSION": "10"}),
+        cluster=DemoCluster(),
     )

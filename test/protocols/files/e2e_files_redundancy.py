@@ -4,7 +4,6 @@
 import base64
 import hashlib
 import http.client
-import json
 from concurrent.futures import ThreadPoolExecutor
 
 from demo_cluster import DemoCluster, claim, does, main, wait_for
@@ -140,7 +139,6 @@ def restored_copies_stay_shared(demo):
     for key in "bc":
         s3.copy_object(Bucket="saved", Key=key, CopySource="saved/a")
     does(demo, "backup", "create", demo.path / "backup", "--keyspace", "coterie-files")
-    claim(json.loads((demo.path / "backup/manifest.json").read_text())["format"] == 3, "older releases refuse the backup")
     does(demo, "keyspace", "drop", "coterie-files", "--yes")
     await_fragments(demo, 0)
     does(demo, "backup", "restore", demo.path / "backup")

@@ -7,7 +7,7 @@ import random
 
 from demo_cluster import DemoCluster, claim, does, main, run, wait_for
 from protocols.files.files_support import MIB, connect, keys_of, noise, send
-from support.procedures import archiving, finalize, wait_until_archived
+from support.procedures import archiving, wait_until_archived
 
 SIZES = [0, 1, 4096, 4097, 65536, 65537, MIB]
 
@@ -18,14 +18,6 @@ def hdfs(demo, method, path, operation, body=None):
     if status >= 400:
         return json.loads(text)["RemoteException"]["exception"]
     return text if operation == "OPEN" or not text else next(iter(json.loads(text).values()))
-
-
-def attributes_wait_for_version_11(demo):
-    hdfs(demo, "PUT", "/early/file", "CREATE&permission=600", b"x")
-    claim(hdfs(demo, "PUT", "/early/file", "SETPERMISSION&permission=600") != b"", "setting them is refused")
-    claim(hdfs(demo, "GET", "/early/file", "GETFILESTATUS")["permission"] != "600", "none is stored")
-    hdfs(demo, "DELETE", "/early", "DELETE&recursive=true")
-    finalize(demo)
 
 
 def attributes_are_stored(demo):
@@ -138,10 +130,9 @@ def edits_are_restored_to_a_point_in_time(demo):
 if __name__ == "__main__":
     delays = {"COTERIE_CHUNK_DELETE_DELAY": "1s", "COTERIE_CHUNK_REPAIR_DELAY": "2s"}
     main(
-        attributes_wait_for_version_11,
         attributes_are_stored,
         checksums_do_not_depend_on_the_layout,
         drawn_edits_match_a_model,
         edits_are_restored_to_a_point_in_time,
-        cluster=DemoCluster(environment=delays | {"COTERIE_HOLD_VERSION": "10"}, stable_leaders=True),
+        cluster=DemoCluster(environment=delays, stable_leaders=True),
     )

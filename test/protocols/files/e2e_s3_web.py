@@ -39,18 +39,10 @@ def policy(bucket, *statements):
     return {"Bucket": bucket, "Policy": json.dumps({"Statement": listed})}
 
 
-def new_records_wait_for_version_11(demo):
-    s3 = connect(demo)
-    s3.create_bucket(Bucket="site")
-    for call, arguments in [
-        (s3.create_bucket, {"Bucket": "early", "ObjectLockEnabledForBucket": True}),
-        (s3.put_bucket_policy, policy("site", ("Allow", "GetObject", {"Bool": {"aws:SecureTransport": True}}))),
-        (s3.put_bucket_notification_configuration, {"Bucket": "site", "NotificationConfiguration": {}}),
-    ]:
-        claim(code_of(call, **arguments) == "NotImplemented", "it is refused at version 10", arguments)
+def set_up_a_site_and_its_users(demo):
+    connect(demo).create_bucket(Bucket="site")
     body, headers = form({"key": "k"}, b"x")
     claim(outcome(demo, "POST", "/site", body, headers | {"Origin": "http://other.test"}) == "AccessForbidden", "pages need a CORS rule")
-    does(demo, "upgrade", "finalize")
     for user in ("root", "bob"):
         does(demo, "user", "add", user, "--new-password-file", "-", stdin="secret\n")
     does(demo, "user", "grant", "bob", "read,write", "coterie-files")
@@ -285,7 +277,7 @@ def notifications_fan_out_through_an_sns_topic(demo):
 
 if __name__ == "__main__":
     main(
-        new_records_wait_for_version_11,
+        set_up_a_site_and_its_users,
         urls_of_both_signature_versions_work,
         forms_upload_what_their_policy_allows,
         conditions_limit_statements,
@@ -293,5 +285,5 @@ if __name__ == "__main__":
         locked_versions_cannot_be_deleted,
         notifications_survive_a_refusing_queue_and_a_crash,
         notifications_fan_out_through_an_sns_topic,
-        cluster=DemoCluster(nodes=1, environment={"COTERIE_HOLD_VERSION": "10"}),
+        cluster=DemoCluster(nodes=1),
     )

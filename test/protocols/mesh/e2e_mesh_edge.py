@@ -11,13 +11,6 @@ from demo_cluster import NETWORK, DemoCluster, claim, does, main, run, wait_for
 from protocols.mesh.mesh_support import Backend, apply, at, consul, dig, hosts, proxy, register, require_clients, send
 
 
-def new_records_wait_for_version_11(demo):
-    refused = demo.coterie("mesh", "apply", "-", stdin='{"service": "web", "failover": true}').err
-    for text in (refused, consul("query", "POST", {"Service": {"Service": "web"}}).body, consul("event/fire/a", "PUT").body):
-        claim("version 11" in text, "it is refused", text)
-    does(demo, "upgrade", "finalize")
-
-
 def a_gateway_terminates_tls_and_trusts_only_its_hops(demo):
     backend, certificate, key = Backend(11, "web"), demo.path / "edge.crt", demo.path / "edge.key"
     register("web", 11)
@@ -144,12 +137,11 @@ def queries_and_events_need_grants(demo):
 
 require_clients("python")
 main(
-    new_records_wait_for_version_11,
     a_gateway_terminates_tls_and_trusts_only_its_hops,
     aliases_are_followed_within_the_zone,
     a_split_fails_over_and_back,
     prepared_queries_answer_in_dns,
     events_wake_watchers_and_are_bounded,
     queries_and_events_need_grants,
-    cluster=DemoCluster(nodes=1, environment={"COTERIE_HOLD_VERSION": "10"}),
+    cluster=DemoCluster(nodes=1),
 )
