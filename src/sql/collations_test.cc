@@ -95,36 +95,6 @@ TEST_F(Collations, APartitionKeyOfAnotherIcuIsRefused) {
   EXPECT_EQ(db_.Line("TABLE part"), "Ä");
 }
 
-// Claim: before format version 11 nothing stores a collation, and what was defined then keeps its
-// meaning afterwards.
-TEST_F(Collations, WaitForTheUpgrade) {
-  const auto upgraded = db_.database().host.has_feature;
-  db_.database().host.has_feature = [](Feature feature) { return HasFeature(10, feature); };
-  Run("CREATE TABLE t (w text COLLATE \"C\", l text GENERATED ALWAYS AS (lower(w COLLATE \"C\")) "
-      "STORED); CREATE INDEX ON t (w COLLATE \"POSIX\")");
-  Run("CREATE UNIQUE INDEX ON t (lower(w COLLATE \"C\"))");
-  for (const std::string_view statement :
-       {"CREATE COLLATION c FROM \"C\"", "CREATE TABLE u (w text COLLATE \"de-x-icu\")",
-        "CREATE INDEX ON t (w COLLATE \"de-x-icu\")",
-        "CREATE VIEW v AS SELECT w FROM t ORDER BY w COLLATE \"de-x-icu\"",
-        "CREATE VIEW v AS SELECT mode() WITHIN GROUP (ORDER BY w) FROM t",
-        "CREATE VIEW v AS SELECT count(*) OVER (ROWS CURRENT ROW EXCLUDE TIES) FROM t",
-        "CREATE VIEW v AS SELECT substring(w SIMILAR 'a' ESCAPE '#') FROM t"}) {
-    EXPECT_EQ(db_.Ask(statement).state, "0A000") << statement;
-  }
-  const catalog::Relation stored = db_.database().catalog()->Find(kPublic, "t")->stored;
-  EXPECT_EQ(stored.columns(0).collation(), 0U);
-  EXPECT_FALSE(stored.indexes(0).parts(0).names_collation());
-  db_.database().host.has_feature = upgraded;
-  EXPECT_EQ(db_.Line("INSERT INTO t VALUES ('É') RETURNING l, lower(w), lower(w COLLATE \"C\")"),
-            "é,é,É");
-  EXPECT_EQ(db_.Line("SELECT 'a' COLLATE \"C\" < 'b' COLLATE \"POSIX\""), "t");
-  EXPECT_EQ(db_.Line("INSERT INTO t VALUES ('é') ON CONFLICT (lower(w COLLATE \"C\")) "
-                     "DO UPDATE SET w = t.w RETURNING w"),
-            "É");
-  EXPECT_EQ(db_.Line("SELECT substring('abcde', '2', '3')"), "bcd");
-}
-
 // Claim: what cannot honour a collation refuses it, and does not compare bytes.
 TEST_F(Collations, AreRefusedWhereTheyWouldBeIgnored) {
   CreateCaseInsensitive();

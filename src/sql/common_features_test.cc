@@ -11,10 +11,6 @@
 namespace coterie::sql {
 namespace {
 
-void RunAtFormatVersion(testing::Bed& db, std::uint32_t version) {
-  db.database().host.has_feature = [version](Feature one) { return HasFeature(version, one); };
-}
-
 // Claim: rows whose keys differ only after many bytes have different ctids, and a ctid finds its
 // row in a later statement, also after an UPDATE of other columns.
 TEST(RowIdentity, CtidHoldsTheWholeKey) {
@@ -52,61 +48,6 @@ TEST(RowIdentity, XminOfTheCatalogFollowsDefinitions) {
   EXPECT_EQ(db.Line(kXmin), before);
   db.Ask("ALTER TABLE t ADD n int");
   EXPECT_NE(db.Line(kXmin), before);
-}
-
-// Claim: before the upgrade, queries may use what older nodes lack, and views may not.
-TEST(StoredQueries, NewClausesWaitForTheUpgrade) {
-  testing::Bed db;
-  db.Ask("CREATE TABLE t (k int PRIMARY KEY); INSERT INTO t VALUES (1)");
-  int number = 0;
-  for (const std::string_view query :
-       {"SELECT k FROM t TABLESAMPLE SYSTEM (100)", "SELECT k FROM t WHERE ctid IS NOT NULL",
-        "SELECT k FROM t ORDER BY k FETCH FIRST 1 ROW WITH TIES",
-        "SELECT j.k FROM t JOIN t u USING (k) AS j", "SELECT 1 AS k WHERE NOT pg_jit_available()",
-        "SELECT 1 AS k FROM information_schema.character_sets",
-        "SELECT count(*) + 1 AS k FROM pg_replication_origin"}) {
-    const std::string create = fmt::format("CREATE VIEW v{} AS {}", ++number, query);
-    RunAtFormatVersion(db, 10);
-    EXPECT_EQ(db.Line(query), "1");
-    EXPECT_EQ(db.Ask(create).state, "0A000") << query;
-    RunAtFormatVersion(db, 11);
-    EXPECT_EQ(db.Line(fmt::format("{}; TABLE v{}", create, number)), "1") << query;
-  }
-}
-
-// Claim: system tables and columns that are new do not change what older names and views mean.
-TEST(StoredQueries, NewSystemNamesCaptureNothing) {
-  testing::Bed db;
-  RunAtFormatVersion(db, 10);
-  db.Ask(
-      "CREATE TABLE pg_timezone_names (own int); CREATE VIEW v AS SELECT c.*, 'last' AS last FROM "
-      "information_schema.columns c WHERE column_name = 'own'");
-  RunAtFormatVersion(db, 11);
-  EXPECT_EQ(db.Line("INSERT INTO pg_timezone_names VALUES (7) RETURNING own"), "7");
-  EXPECT_EQ(db.Line("SELECT numeric_precision, udt_name, last FROM v"), "32,int4,last");
-  EXPECT_EQ(db.Ask("TABLE v").columns.size(), 25U);
-  EXPECT_EQ(db.Ask("CREATE VIEW w AS TABLE information_schema.columns; TABLE w").columns.size(),
-            44U);
-}
-
-// Claim: definitions of version 10 still get the client's address as text, and later ones as inet.
-TEST(StoredQueries, OlderOnesGetAddressesAsText) {
-  testing::Bed db;
-  RunAtFormatVersion(db, 10);
-  db.database().host.knows_common_types = [] { return false; };
-  ASSERT_EQ(db.Line(R"(
-      CREATE TABLE t (n int DEFAULT length(inet_client_addr()), CHECK (inet_client_addr() !~ 'x'));
-      CREATE VIEW matching AS SELECT count(*) FROM pg_stat_activity WHERE client_addr LIKE 'x%';
-      CREATE VIEW own AS SELECT inet_client_addr() AS address)"),
-            "");
-  RunAtFormatVersion(db, 11);
-  db.database().host.knows_common_types = [] { return true; };
-  EXPECT_EQ(db.Ask("INSERT INTO t DEFAULT VALUES").state, "");
-  EXPECT_EQ(db.Line("TABLE matching"), "0");
-  EXPECT_EQ(db.Line("SELECT pg_typeof(address) FROM own"), "text");
-  EXPECT_EQ(db.Line("CREATE VIEW later AS SELECT inet_client_addr() AS address; "
-                    "SELECT pg_typeof(address) FROM later"),
-            "inet");
 }
 
 // Claim: CREATE TABLE AS takes the parameters of the extended protocol.

@@ -172,58 +172,6 @@ TEST(Names, ThatWereDamagedAreRepaired) {
   EXPECT_EQ(db.Line(*fresh, "DROP TABLE t"), "");
 }
 
-// Claim: until all nodes are upgraded definitions are stored as version 9 stored them, and such
-// definitions go on working afterwards, with their dependencies.
-TEST(Definitions, OfVersionNineGoOnWorking) {
-  Bed db;
-  db.database().host.knows_bindings = [] { return false; };
-  ASSERT_EQ(
-      db.Line("CREATE SEQUENCE s; CREATE TABLE t (id int DEFAULT nextval('s') CHECK (id > 0));"
-              "CREATE VIEW v AS SELECT * FROM t"),
-      "");
-  for (const auto& [oid, table] : db.database().catalog()->tables()) {
-    EXPECT_FALSE(table->stored.has_bindings());
-    EXPECT_EQ(table->stored.identity(), "");
-  }
-  db.database().host.knows_bindings = [] { return true; };
-  EXPECT_EQ(db.Line("CREATE VIEW w AS TABLE v; ALTER TABLE t ADD secret text DEFAULT 'x'"), "");
-  EXPECT_EQ(db.Line("INSERT INTO t DEFAULT VALUES; SELECT * FROM v, w"), "1,1");
-  EXPECT_EQ(db.Ask("DROP SEQUENCE s").state, "2BP01");
-  EXPECT_EQ(db.Ask("DROP TABLE t").state, "2BP01");
-  EXPECT_EQ(db.Ask("ALTER TABLE t RENAME TO u").state, "0A000");
-  EXPECT_EQ(db.Line("CREATE OR REPLACE VIEW v AS SELECT id FROM t; ALTER TABLE t RENAME TO u"), "");
-  EXPECT_EQ(db.Line("DROP TABLE u CASCADE; SELECT count(*) FROM pg_views WHERE viewname < 'x' AND "
-                    "schemaname = 'public'"),
-            "0");
-}
-
-// Claim: a definition from version 9 keeps ASCII letter case, so its stored keys and values stay
-// valid, while queries that read through it mean Unicode.
-TEST(Definitions, OfVersionNineKeepAsciiLetterCase) {
-  Bed db;
-  db.database().host.knows_bindings = [] { return false; };
-  ASSERT_EQ(db.Line("CREATE TABLE old (n text CHECK (upper(n) <> 'Ö'), g text GENERATED ALWAYS AS "
-                    "(lower(n)) STORED); CREATE UNIQUE INDEX ON old (lower(n));"
-                    "CREATE TABLE signs (s text CHECK (s !~ '\\w'));"
-                    "CREATE MATERIALIZED VIEW v WITH (inline) AS SELECT lower(n) l, count(*) c "
-                    "FROM old GROUP BY 1"),
-            "");
-  db.database().host.knows_bindings = [] { return true; };
-  ASSERT_EQ(db.Line("INSERT INTO old VALUES ('AÉ'), ('aé'), ('ö'), ('b')"), "");
-  EXPECT_EQ(db.Ask("INSERT INTO old VALUES ('aÉ')").state, "23505");
-  EXPECT_EQ(db.Line("INSERT INTO old VALUES ('B') ON CONFLICT (lower(n)) DO NOTHING"), "");
-  EXPECT_EQ(db.Line("SELECT g FROM old WHERE n = 'AÉ'"), "aÉ");
-  EXPECT_EQ(db.Line("SELECT count(*), max(c) FROM v"), "4,1");
-  EXPECT_EQ(db.Line("SELECT count(*) FROM old WHERE lower(n) = 'aé'"), "2");
-  EXPECT_EQ(db.Line("SELECT count(*) FROM old WHERE lower(n) IN ('aé', 'b', 'aÉ')"), "3");
-  EXPECT_EQ(db.Line("INSERT INTO signs VALUES ('é')"), "");
-  EXPECT_EQ(db.Ask("INSERT INTO signs VALUES ('e')").state, "23514");
-  EXPECT_EQ(db.Line("SELECT count(*) FROM signs WHERE s ~ '\\w'"), "1");
-
-  ASSERT_EQ(db.Line("CREATE TABLE new (n text); CREATE UNIQUE INDEX ON new (lower(n))"), "");
-  EXPECT_EQ(db.Ask("INSERT INTO new VALUES ('AÉ'), ('aé')").state, "23505");
-}
-
 // Claim: the text that pg_get_viewdef shows defines the same view, after whatever was renamed.
 TEST(Definitions, AreShownAsTheyMeanNow) {
   Bed db;
@@ -261,59 +209,24 @@ TEST(OldDefinitions, FollowTheFieldsOfFunctions) {
   EXPECT_EQ(db.Line(db.Line("SELECT pg_get_viewdef('v'::regclass)")), "1,1");
 }
 
-// Claim: a definition without bindings is shown with what it means, even without a search_path.
-TEST(OldDefinitions, AreShownWithTheirSchemas) {
+// Claim: an inline view is shown with what it means, even without a search_path.
+TEST(Definitions, OfInlineViewsAreShownWithTheirSchemas) {
   Bed db;
   ASSERT_EQ(
-      db.Line("CREATE EXTENSION citext; CREATE SEQUENCE s; CREATE TABLE e (m citext);"
+      db.Line("CREATE EXTENSION citext; CREATE TABLE e (m citext);"
               "CREATE MATERIALIZED VIEW i WITH (inline) AS SELECT count(*) FROM e WHERE m = 'a'"),
       "");
-  db.database().host.knows_bindings = [] { return false; };
-  ASSERT_EQ(db.Line("CREATE TABLE t (n int DEFAULT nextval('s')); CREATE VIEW v AS TABLE t"), "");
-  db.database().host.knows_bindings = [] { return true; };
-  ASSERT_EQ(db.Line("ALTER TABLE t ADD later int; SET search_path = ''"), "");
-  EXPECT_EQ(db.Line("SELECT pg_get_viewdef('public.v'::regclass)"),
-            " SELECT t.n\n   FROM public.t;");
-  EXPECT_EQ(db.Line("SELECT pg_get_expr(adbin, adrelid) FROM pg_attrdef"),
-            "nextval('public.s'::regclass)");
+  ASSERT_EQ(db.Line("SET search_path = ''"), "");
   EXPECT_EQ(db.Line("SELECT pg_get_viewdef('public.i'::regclass)"),
             " SELECT count(*) AS count\n   FROM public.e\n  WHERE (e.m OPERATOR(public.=) "
             "'a'::public.citext);");
 }
 
-// Claim: a row type gains no field while a node could not bind the ROW() values that lack it.
-TEST(OldDefinitions, FollowNewFieldsAfterTheUpgrade) {
+// Claim: a stored ROW() value gains the new fields of its type.
+TEST(Definitions, FollowNewFields) {
   Bed db;
-  db.database().host.has_feature = [](Feature feature) { return HasFeature(11, feature); };
   ASSERT_EQ(db.Line("CREATE TYPE c AS (a int); CREATE VIEW v AS SELECT ROW(1)::c"), "");
-  EXPECT_EQ(db.Ask("ALTER TYPE c ADD ATTRIBUTE b int").state, "0A000");
-  db.database().host.has_feature = [](Feature) { return true; };
   EXPECT_EQ(db.Line("ALTER TYPE c ADD ATTRIBUTE b int; TABLE v"), "(1,)");
-}
-
-// Claim: the definitions that keep an earlier behavior are listed, and no others.
-TEST(OldDefinitions, AreListedAsOutdated) {
-  const auto listed = [](std::uint32_t version, std::string_view definitions) {
-    Bed db;
-    db.SetVersion(version);
-    db.database().host.knows_bindings = [version] { return version >= 10; };
-    EXPECT_EQ(db.Line(definitions), "");
-    db.SetVersion(12);
-    return db.Line(
-        "SELECT kind, coalesce(partname, objectname), reason FROM coterie_outdated_objects "
-        "WHERE kind <> 'database' ORDER BY 1, 2");
-  };
-  constexpr std::string_view kDefinitions =
-      "CREATE TABLE t (id serial, s varchar CONSTRAINT c CHECK (s ~ 'a'), b bytea);"
-      "CREATE INDEX i ON t (md5(b::text)); CREATE UNIQUE INDEX u ON t (s bpchar_ops);"
-      "CREATE INDEX ON t (lower(s)); CREATE VIEW v AS SELECT public.t.id FROM t;"
-      "CREATE POLICY p ON t USING (id = 'public'::regnamespace::int)";
-  EXPECT_EQ(listed(11, kDefinitions),
-            "check,c,regular expression;index,i,no stored values;index,u,operator class;"
-            "policy,p,object name literal;query,v,column with schema");
-  EXPECT_EQ(listed(12, kDefinitions), "");
-  EXPECT_EQ(listed(9, "CREATE TABLE t (id serial, n int DEFAULT 1); CREATE VIEW v AS TABLE t"),
-            "query,v,unbound names");
 }
 
 // Claim: a clause that is not implemented is refused, not ignored.
@@ -347,31 +260,6 @@ TEST(DroppedDatabase, LeavesNoGrantToItsSuccessor) {
   EXPECT_EQ(before.Line(kMay), "t");
   EXPECT_EQ(after.Line(kMay), "f");
   after.database().host.access = nullptr;
-}
-
-// Claim: a definition from before format version 11 keeps the meaning of its IN, and a query with
-// the same text does not read by its keys.
-TEST(OldDefinitions, KeepTheirCommonTypes) {
-  Bed db;
-  for (const bool upgraded : {false, true}) {
-    db.database().host.knows_common_types = [upgraded] { return upgraded; };
-    db.Ask("DROP TABLE IF EXISTS t CASCADE");
-    db.Ask(
-        "CREATE TABLE t (id int PRIMARY KEY, r real, tenth bool GENERATED ALWAYS AS (r IN (0.1)) "
-        "STORED)");
-    db.Ask("CREATE UNIQUE INDEX ON t (r) WHERE r IN (0.2)");
-    db.Ask("ALTER TABLE t ADD CHECK (r NOT IN (0.3))");
-    db.Ask("CREATE MATERIALIZED VIEW v WITH (inline) AS SELECT id FROM t WHERE r IN (0.1)");
-    db.database().host.knows_common_types = [] { return true; };
-    db.Ask("INSERT INTO t VALUES (1, 0.1), (2, 0.2)");
-    EXPECT_EQ(db.Line("SELECT tenth FROM t WHERE id = 1"), upgraded ? "f" : "t");
-    const std::string shown = db.Line("SELECT pg_get_expr(adbin, adrelid) FROM pg_attrdef");
-    EXPECT_EQ(db.Line("SELECT " + shown + " FROM t WHERE id = 1"), upgraded ? "f" : "t");
-    EXPECT_EQ(db.Ask("INSERT INTO t VALUES (3, 0.2)").state, upgraded ? "" : "23505");
-    EXPECT_EQ(db.Ask("INSERT INTO t VALUES (4, 0.3)").state, upgraded ? "" : "23514");
-    EXPECT_EQ(db.Line("SELECT count(*) FROM v"), upgraded ? "0" : "1");
-    EXPECT_EQ(db.Line("SELECT count(*) FROM t WHERE r IN (0.2)"), "0");
-  }
 }
 
 // Claim: the char(n) default that version 9 stored gives its whole text.

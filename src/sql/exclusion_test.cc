@@ -116,19 +116,6 @@ TEST_F(Exclusion, ALargeWriterLocksItsGroups) {
   EXPECT_EQ(Do(1), "23P01");
 }
 
-// Claim: nothing that a node of format version 10 lacks is stored before the upgrade.
-TEST(RangesBeforeUpgrade, AreRefused) {
-  Bed db;
-  db.database().host.has_feature = [](Feature feature) { return HasFeature(10, feature); };
-  for (const char* const text :
-       {"CREATE TABLE a (r int4range)", "CREATE TABLE b (n int, EXCLUDE (n WITH =))",
-        "CREATE TYPE c AS RANGE (subtype = int)",
-        "CREATE VIEW d AS SELECT isempty(int4range(1, 2))",
-        "CREATE FUNCTION e(anyrange) RETURNS bool LANGUAGE sql AS 'SELECT true'"}) {
-    EXPECT_EQ(db.Ask(text).state, "0A000") << text;
-  }
-}
-
 /// Three clients change their own bookings in drawn transactions, beside a model of the table.
 class BookingModel {
  public:

@@ -14,10 +14,6 @@
 namespace coterie::sql {
 namespace {
 
-void SetFormatVersion(testing::Bed& db, std::uint32_t version) {
-  db.database().host.has_feature = [version](Feature one) { return HasFeature(version, one); };
-}
-
 // Claim: members keep the OIDs that stored definitions contain. A new member must come after these.
 TEST(Extensions, KeepTheOidsOfTheirMembers) {
   const std::pair<Oid, std::string_view> last_functions[] = {{14089, "citext"},
@@ -29,28 +25,6 @@ TEST(Extensions, KeepTheOidsOfTheirMembers) {
     const Function* const function = FindExtensionFunction(oid);
     EXPECT_EQ(function == nullptr ? "" : function->name, name) << oid;
   }
-}
-
-// Claim: before the upgrade nothing is stored that an older node lacks, and afterwards a pgcrypto
-// that was installed then has all its functions.
-TEST(Extensions, WaitForTheUpgrade) {
-  testing::Bed db;
-  SetFormatVersion(db, 10);
-  ASSERT_EQ(
-      db.Ask("CREATE EXTENSION pgcrypto; CREATE EXTENSION \"uuid-ossp\"; CREATE SCHEMA s").state,
-      "");
-  for (const char* const statement :
-       {"CREATE EXTENSION citext", "CREATE EXTENSION btree_gin",
-        "ALTER EXTENSION pgcrypto SET SCHEMA s", "COMMENT ON FUNCTION crypt IS 'slow'",
-        "CREATE VIEW v AS SELECT digest('a', 'md5')",
-        "CREATE TABLE t (b bytea DEFAULT gen_random_bytes(1))"}) {
-    EXPECT_EQ(db.Ask(statement).state, "0A000") << statement;
-  }
-  ASSERT_EQ(db.Ask("CREATE TABLE t (id uuid DEFAULT uuid_generate_v4())").state, "");
-  SetFormatVersion(db, 11);
-  EXPECT_EQ(db.Line("CREATE VIEW v AS SELECT length(digest('a', 'md5')); TABLE v"), "16");
-  ASSERT_EQ(db.Ask("ALTER EXTENSION \"uuid-ossp\" SET SCHEMA s").state, "");
-  EXPECT_EQ(db.Line("INSERT INTO t DEFAULT VALUES RETURNING id <> s.uuid_nil()"), "t");
 }
 
 // Claim: beside pgcrypto, users' functions with its names are created, called and dropped as they

@@ -189,11 +189,9 @@ class Folding : public ::testing::Test {
         db_.ranges().borders.push_back(keys[random.Below(keys.size())]);
       std::ranges::sort(db_.ranges().borders);
       const std::string query = DrawQuery(random);
-      // As before an upgrade, or with leaders that do not know the program.
-      db_.database().host.knows_scan_programs = [n] { return n % 2 == 0; };
+      // As with leaders that do not know the program.
       db_.ranges().runs_programs = false;
       const Seen rows = db_.Ask(query);
-      db_.database().host.knows_scan_programs = [] { return true; };
       db_.ranges().runs_programs = true;
       ASSERT_EQ(Sorted(db_.Ask(query)), Sorted(rows)) << query;
       refused += rows.state.empty() ? 0 : 1;

@@ -253,12 +253,6 @@ TEST_F(IndexEntries, AmcheckKeepsTheCallersSettings) {
   EXPECT_EQ(t.With(0, "SELECT bt_index_check('i', true); SHOW my.shift"), "0");
 }
 
-TEST_F(IndexEntries, AmcheckWaitsForVersion12) {
-  testing::Bed db;
-  db.SetVersion(11);
-  EXPECT_EQ(db.Ask("CREATE EXTENSION amcheck").state, "0A000");
-}
-
 }  // namespace
 
 }  // namespace coterie::sql

@@ -405,17 +405,5 @@ TEST_F(InvertedIndex, IsBuiltAndRebuiltWhileOthersWrite) {
             "doc_pkey;doc_tags");
 }
 
-// Claim: format version 10 stores nothing of this.
-TEST_F(InvertedIndex, WaitsForTheUpgrade) {
-  db_.database().host.has_feature = [](Feature feature) { return HasFeature(10, feature); };
-  Run("CREATE TABLE doc (tags int[], note text)");
-  EXPECT_EQ(db_.Ask("CREATE INDEX ON doc USING gin (tags)").state, "0A000");
-  EXPECT_EQ(db_.Ask("CREATE INDEX ON doc USING hash (note)").state, "0A000");
-  EXPECT_EQ(db_.Ask("CREATE INDEX ON doc (note NULLS FIRST)").state, "0A000");
-  Run("CREATE INDEX old ON doc (note text_pattern_ops)");
-  EXPECT_EQ(db_.Line("SELECT pg_get_indexdef('old'::regclass)"),
-            "CREATE INDEX old ON public.doc USING btree (note)");
-}
-
 }  // namespace
 }  // namespace coterie::sql

@@ -141,7 +141,7 @@ TEST(LargeCatalog, AnotherNodeFollowsEveryKindOfChange) {
   }
 }
 
-// Before version 11 no list of changes is written, and a node that lacks one reads all entries.
+// A node that lacks the list of changes of a version reads all entries.
 TEST(LargeCatalog, AVersionWithoutAListOfChangesIsReadWhole) {
   Bed db;
   const auto elsewhere = db.ConnectElsewhere();
@@ -149,11 +149,11 @@ TEST(LargeCatalog, AVersionWithoutAListOfChangesIsReadWhole) {
   ASSERT_EQ(db.Line(*elsewhere, kWholeCatalog), db.Line(kWholeCatalog));
   const std::string lists = ChangesKey(0).substr(0, 2);
   ASSERT_EQ(db.ranges().CountOf(lists), 1U);
-  const auto upgraded = std::exchange(db.database().host.has_feature,
-                                      [](Feature feature) { return HasFeature(10, feature); });
   db.Ask("CREATE TABLE b ()");
+  Work work(db.database());
+  ASSERT_TRUE(work.Remove(ChangesKey(db.database().catalog()->version())));
+  ASSERT_TRUE(db.sim().BlockOn(work.Commit()));
   EXPECT_EQ(db.ranges().CountOf(lists), 1U);
-  db.database().host.has_feature = upgraded;
   db.Ask("CREATE TABLE c ()");
   EXPECT_EQ(db.Line(*elsewhere, kWholeCatalog), db.Line(kWholeCatalog));
 }

@@ -87,14 +87,6 @@ TEST(LargeRows, AreFollowedAfterALock) {
   EXPECT_EQ(ChunksIn(db), 5U);
 }
 
-// Claim: no row is stored in chunks until all nodes can read that.
-TEST(LargeRows, WaitForTheFormatVersion) {
-  Bed db;
-  db.database().host.knows_large_rows = [] { return false; };
-  db.Ask("CREATE TABLE d AS SELECT repeat('x', 2000000) body");
-  EXPECT_EQ(ChunksIn(db), 0U);
-}
-
 // Claim: a statement that is bound in turns has the same results and errors as a small one.
 TEST(LargeStatements, AreBoundInTurns) {
   Bed db;

@@ -32,10 +32,10 @@ class Locking : public ::testing::Test {
     return (*pending)->state.empty() && (*pending)->rows.empty() ? (*pending)->tag
                                                                  : LineOf(**pending);
   }
-  /// Schema changes then wait for each other, and not for the users of their tables.
-  void UseVersion11() {
-    db_.SetVersion(11);
-    for (Session* one : {a_.get(), b_.get()}) db_.Ask(*one, "ROLLBACK; BEGIN");
+  /// Runs a schema change at another node, which does not hear of the table locks here.
+  Seen ChangePastLocks(std::string_view text) {
+    db_.shares_table_locks = false;
+    return db_.Ask(*db_.ConnectElsewhere(), text);
   }
   std::string All() { return db_.Line("SELECT * FROM t ORDER BY id"); }
 
@@ -47,14 +47,13 @@ class Locking : public ::testing::Test {
 // Claim: a row that moves to another storage while a statement waits for it, however briefly, is
 // not reported as missing by a transaction that commits.
 TEST_F(Locking, ARowThatMovesDuringAShortWaitIsNotMissed) {
-  UseVersion11();
   for (const char* statement :
        {"UPDATE t SET state = 'x' WHERE id = 2", "SELECT n FROM t WHERE id = 2 FOR UPDATE",
         "SELECT n FROM t WHERE id + 0 = 2 FOR SHARE"}) {
     db_.Ask(*a_, "SELECT FROM t WHERE id = 2 FOR UPDATE");
     const Pending waiting = db_.Start(*b_, statement);
     db_.sim().RunFor(5ms);
-    EXPECT_EQ(db_.Ask("TRUNCATE t; INSERT INTO t VALUES (2, 20, 'new')").tag, "INSERT 0 1");
+    EXPECT_EQ(ChangePastLocks("TRUNCATE t; INSERT INTO t VALUES (2, 20, 'new')").tag, "INSERT 0 1");
     db_.sim().RunFor(20ms);
     db_.Ask(*a_, "ROLLBACK; BEGIN");
     EXPECT_NE(After(waiting), "(waits)");
@@ -93,16 +92,15 @@ TEST_F(Locking, ACatalogHasTheVersionOfItsEntries) {
 }
 
 // Claim: a reader whose rows or index entries are removed with their storage fails, and does not
-// end early. From version 12 on, the schema change waits instead.
+// end early.
 TEST_F(Locking, AReaderOfARetiredStorageFails) {
-  UseVersion11();
   db_.Ask("CREATE TABLE big (id int PRIMARY KEY, n int); CREATE INDEX by_n ON big (n)");
   db_.Ask("INSERT INTO big SELECT g, g FROM generate_series(1, 5) g");
   const auto fetch_after = [&](const char* change) {
     db_.Ask(*a_,
             "ROLLBACK; BEGIN; DECLARE c CURSOR FOR SELECT 0 FROM generate_series(1, 5000) "
             "UNION ALL SELECT id FROM big WHERE n = 3; FETCH c");
-    EXPECT_EQ(db_.Ask(change).state, "");
+    EXPECT_EQ(ChangePastLocks(change).state, "");
     db_.sim().RunFor(20ms);
     db_.Ask(*a_, "SELECT FROM t");  // moves the transaction to the present
     const Seen rest = db_.Ask(*a_, "MOVE ALL c");
@@ -347,47 +345,14 @@ TEST_F(Locking, RowsStayThatAreReferredTo) {
 
 // Claim: what is written goes with the tables as they are when it is committed.
 TEST_F(Locking, TablesAreWhatTheyWere) {
-  UseVersion11();
   db_.Ask(*a_, "INSERT INTO t VALUES (4, 40, 'a')");
   db_.Ask("CREATE TABLE u (id int PRIMARY KEY)");
   EXPECT_EQ(db_.Line(*a_, "SELECT count(*) FROM u"), "0");
   EXPECT_EQ(db_.Ask(*a_, "COMMIT").tag, "COMMIT");
   db_.Ask(*b_, "INSERT INTO t VALUES (5, 50, 'b')");
-  db_.Ask("CREATE INDEX late ON t (n, state)");
+  ChangePastLocks("CREATE INDEX late ON t (n, state)");
   EXPECT_EQ(db_.Ask(*b_, "COMMIT").state, "40001");
   EXPECT_EQ(db_.Line("SELECT max(id) FROM t WHERE n > 0 AND state > ''"), "4");
-}
-
-// Claim: transactions that make tables stand in line, so none is sent back for another; who makes
-// a table of its own session, or only writes rows, waits for none of them.
-TEST_F(Locking, TablesAreMadeInTurns) {
-  UseVersion11();
-  db_.Ask(*a_, "CREATE TABLE IF NOT EXISTS u (id int)");
-  const Pending same = db_.Start(*b_, "CREATE TABLE IF NOT EXISTS u (id int)");
-  const auto c = db_.ConnectElsewhere();
-  const Pending alone = db_.Start(*c, "CREATE TABLE v (id int)");
-  EXPECT_EQ(After(same), "(waits)");
-  EXPECT_EQ(After(alone), "(waits)");
-  const auto d = db_.Connect();
-  EXPECT_EQ(After(db_.Start(*d, "BEGIN; CREATE TEMP TABLE own AS SELECT 4 AS id")), "SELECT 1");
-  EXPECT_EQ(After(db_.Start(*d, "INSERT INTO t SELECT id FROM own")), "INSERT 0 1");
-  EXPECT_EQ(db_.Ask(*a_, "COMMIT").tag, "COMMIT");
-  EXPECT_EQ(After(same), "CREATE TABLE");
-  EXPECT_EQ(db_.Ask(*b_, "CREATE TABLE w (id int); COMMIT").tag, "COMMIT");
-  EXPECT_EQ(After(alone), "CREATE TABLE");
-  EXPECT_EQ(db_.Ask(*d, "COMMIT").tag, "COMMIT");
-  EXPECT_EQ(db_.Line("SELECT count(*) FROM u, v, w"), "0");
-}
-
-// Claim: who leaves such a transaction open holds up others for a while only, and one that has
-// failed not at all.
-TEST_F(Locking, NobodyKeepsItsTurnForEver) {
-  UseVersion11();
-  db_.Ask(*a_, "CREATE TABLE u (id int)");
-  EXPECT_EQ(db_.Ask("CREATE TABLE v (id int)").tag, "CREATE TABLE");
-  EXPECT_EQ(db_.Ask(*a_, "COMMIT").state, "40001");
-  db_.Ask(*b_, "CREATE TABLE u (id int); SELECT 1/0");
-  EXPECT_EQ(After(db_.Start(*a_, "CREATE TABLE u (id int)")), "CREATE TABLE");
 }
 
 // Claim: an index can be built while others write: it has their rows and those that were there, and

@@ -10,7 +10,6 @@ enum class Mutant {
   kNone,
   kOldCatalog,         ///< a prepared statement runs although the tables have changed
   kTablesChange,       ///< nobody looks at a commit whether written tables are still the same
-  kNoTurns,            ///< who changes the catalog does not wait for another who does
   kNoSecondLook,       ///< who has waited for a row changes it as it was found
   kIgnoresRowVersion,  ///< an update that kept all values does not fail a test of xmin
   kLosesMovedRows,     ///< a row whose primary key has changed counts as deleted

@@ -21,7 +21,7 @@ struct Step {
   std::string_view answer;  ///< what LineOf says at its end, "..." for one that waits
 };
 using Story = std::vector<Step>;
-constexpr std::string_view kAtVersion11 = "from here on, there are no table locks";
+constexpr std::string_view kCutOff = "from here on, neither node hears of the other's table locks";
 
 /// "", or the first thing that was not as told.
 std::string Play(const Story& story) {
@@ -30,8 +30,8 @@ std::string Play(const Story& story) {
   std::shared_ptr<std::optional<Seen>> waits;
   std::string failure;
   for (const Step& step : story) {
-    if (step.text == kAtVersion11) {
-      db.SetVersion(11);
+    if (step.text == kCutOff) {
+      db.shares_table_locks = false;
       continue;
     }
     if (!step.text.empty()) waits = db.Start(*clients[step.client], step.text);
@@ -48,18 +48,12 @@ std::string Play(const Story& story) {
 }
 
 const Story kIndexed = {
-    {0, kAtVersion11, ""},
+    {0, kCutOff, ""},
     {0, "CREATE TABLE t (id int PRIMARY KEY, n int)", ""},
     {0, "BEGIN", ""},
     {0, "INSERT INTO t VALUES (1, 10)", ""},
     {1, "CREATE INDEX late ON t (n)", ""},
     {0, "COMMIT", "40001 could not serialize access due to a concurrent change of a table"}};
-const Story kMigrations = {{0, kAtVersion11, ""},
-                           {0, "BEGIN", ""},
-                           {0, "CREATE TABLE a (id int)", ""},
-                           {1, "CREATE TABLE b (id int)", "..."},
-                           {0, "COMMIT", ""},
-                           {1, "SELECT count(*) FROM a, b", "0"}};
 const Story kWaited = {{0, "CREATE TABLE t (id int PRIMARY KEY, n int)", ""},
                        {0, "INSERT INTO t VALUES (1, 10), (2, 10)", ""},
                        {0, "BEGIN", ""},
@@ -166,7 +160,6 @@ TEST_P(SqlMutant, IsKilled) {
 INSTANTIATE_TEST_SUITE_P(
     All, SqlMutant,
     ::testing::Values(Case{"TablesChange", Mutant::kTablesChange, &kIndexed},
-                      Case{"NoTurns", Mutant::kNoTurns, &kMigrations},
                       Case{"NoSecondLook", Mutant::kNoSecondLook, &kWaited},
                       Case{"NoRowLocks", Mutant::kNoRowLocks, &kWaited},
                       Case{"KnowsTooMuch", Mutant::kKnowsTooMuch, &kTakenBack},

@@ -153,7 +153,7 @@ TEST_F(NodeMemory, AnUnlockWakesOneWaiter) {
 
 // Claim: dropped tables are removed, and statistics refreshed, by jobs that report their work.
 TEST_F(NodeMemory, BackgroundWorkIsDoneByJobs) {
-  db_.database().host.knows_statistics = [] { return true; };
+  db_.database().host.stores_statistics = true;
   db_.database().host.refreshes_statistics = true;
   db_.Ask("CREATE TABLE t AS SELECT generate_series(1, 300) n");
   db_.sim().RunFor(5s);

@@ -173,22 +173,5 @@ TEST_F(ConcurrentPartitions, FollowAConcurrentUpdate) {
   EXPECT_EQ(testing::LineOf(**waiting), "3,111");
 }
 
-// Claim: until all nodes are upgraded, nothing is stored that an older one would misread.
-TEST(Partitions, WaitForFormatVersion11) {
-  Bed db;
-  db.database().host.has_feature = [](Feature feature) { return HasFeature(10, feature); };
-  ASSERT_EQ(db.Line("CREATE UNLOGGED TABLE t (a int PRIMARY KEY) WITH (fillfactor = 50)"), "");
-  EXPECT_EQ(db.Line("SELECT relpersistence, reloptions FROM pg_class WHERE relname = 't'"),
-            "p,NULL");
-  for (const std::string_view text :
-       {"CREATE TABLE u (a int) PARTITION BY LIST (a)", "CREATE TABLE u () INHERITS (t)",
-        "CREATE TABLE u (a int UNIQUE DEFERRABLE)",
-        "CREATE UNIQUE INDEX ON t (a) NULLS NOT DISTINCT",
-        "CREATE TABLE u (a int REFERENCES t MATCH FULL)", "ALTER TABLE t REPLICA IDENTITY FULL",
-        "ALTER TABLE t INHERIT t"}) {
-    EXPECT_EQ(db.Ask(text).state, "0A000") << text;
-  }
-}
-
 }  // namespace
 }  // namespace coterie::sql

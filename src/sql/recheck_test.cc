@@ -26,16 +26,12 @@ struct RecheckRace {
   std::string_view statement;
   std::string_view tables = kRecheckTables;
   Mutant mutant = Mutant::kNone;
-  bool has_departures = true;  ///< the format version when `change` runs
 };
 
 /// The statement's rows, tag or SQLSTATE, and the rows of `t` afterwards.
 std::string PlayRace(const RecheckRace& race) {
   const ScopedAssign planted(active_mutant, race.mutant);
   testing::Bed db;
-  db.database().host.has_feature = [&race](Feature one) {
-    return one != Feature::kMovedRows || race.has_departures;
-  };
   const auto waiter = db.ConnectElsewhere();
   EXPECT_EQ(db.Ask(race.tables).error, "");
   EXPECT_EQ(db.Ask(fmt::format("BEGIN; {}", race.change)).error, "");
@@ -137,19 +133,15 @@ TEST(Recheck, EvaluatesJoinsAgain) {
 }
 
 TEST(Recheck, LeavesNoOrphans) {
-  for (const bool has_departures : {true, false}) {
-    RecheckRace race{.change = "UPDATE t SET id = id + 2",
-                     .statement = "DELETE FROM p WHERE id = 1",
-                     .has_departures = has_departures};
-    EXPECT_EQ(PlayRace(race), "DELETE 1 / 4,2,20");
-    race.statement = "UPDATE p SET id = 7 WHERE id = 1";
-    EXPECT_EQ(PlayRace(race), "23503 / 3,1,10;4,2,20");
-    race.statement = "SET TRANSACTION ISOLATION LEVEL REPEATABLE READ; DELETE FROM p";
-    EXPECT_EQ(PlayRace(race), "40001 / 3,1,10;4,2,20");
-    race.change = kExchangeKeys;
-    race.statement = "DELETE FROM p WHERE id = 1";
-    EXPECT_EQ(PlayRace(race), "DELETE 1 / 1,2,20");
-  }
+  RecheckRace race{.change = "UPDATE t SET id = id + 2", .statement = "DELETE FROM p WHERE id = 1"};
+  EXPECT_EQ(PlayRace(race), "DELETE 1 / 4,2,20");
+  race.statement = "UPDATE p SET id = 7 WHERE id = 1";
+  EXPECT_EQ(PlayRace(race), "23503 / 3,1,10;4,2,20");
+  race.statement = "SET TRANSACTION ISOLATION LEVEL REPEATABLE READ; DELETE FROM p";
+  EXPECT_EQ(PlayRace(race), "40001 / 3,1,10;4,2,20");
+  race.change = kExchangeKeys;
+  race.statement = "DELETE FROM p WHERE id = 1";
+  EXPECT_EQ(PlayRace(race), "DELETE 1 / 1,2,20");
 }
 
 TEST(Recheck, ForeignKeysReadTheLatestState) {

@@ -87,26 +87,5 @@ TEST(Results, AnOlderIndexKeepsTheOutputFormOfABoolean) {
             "generated column;index");
 }
 
-TEST(Results, Version11GetsNoDefinitionThatItWouldMisread) {
-  testing::Bed db;
-  db.SetVersion(11);
-  ASSERT_EQ(
-      db.Ask("CREATE TABLE p (id int PRIMARY KEY) PARTITION BY LIST (id);"
-             "CREATE TABLE a PARTITION OF p FOR VALUES IN (1, 2); CREATE TABLE b PARTITION OF p "
-             "DEFAULT;"
-             "CREATE TABLE c (id int REFERENCES p ON DELETE CASCADE); CREATE VIEW v AS TABLE c;"
-             "INSERT INTO p VALUES (1), (2), (3); INSERT INTO c TABLE p")
-          .error,
-      "");
-  EXPECT_EQ(db.Ask("CREATE VIEW locked AS SELECT * FROM v FOR UPDATE").state, "0A000");
-  EXPECT_EQ(db.Line("ALTER TABLE a DISABLE TRIGGER ALL; DELETE FROM a WHERE id = 1; SELECT id FROM "
-                    "v ORDER BY 1 FOR UPDATE"),
-            "2;3");
-  EXPECT_EQ(db.Ask("ALTER TABLE p DISABLE TRIGGER ALL").error, "");
-  db.SetVersion(12);
-  EXPECT_EQ(db.Line("ALTER TABLE a ENABLE TRIGGER ALL; DELETE FROM p; TABLE c"), "3");
-  EXPECT_EQ(db.Ask("CREATE VIEW locked AS SELECT * FROM v FOR UPDATE").error, "");
-}
-
 }  // namespace
 }  // namespace coterie::sql

@@ -99,28 +99,5 @@ TEST_F(Routines, KeepWhatWasAllowed) {
   EXPECT_EQ(db_.Line("SELECT b FROM own_rows()"), "2");
 }
 
-// Claim: before format version 11, only what older nodes can read and run is stored.
-TEST_F(Routines, WaitForVersion11) {
-  db_.database().host.has_feature = [](Feature feature) { return HasFeature(10, feature); };
-  Do("CREATE TABLE t (n int); CREATE FUNCTION f(a int = 1) RETURNS int COST 5 IMMUTABLE RETURN a;"
-     "CREATE FUNCTION rows_of() RETURNS SETOF t LANGUAGE sql AS 'SELECT f(2)'");
-  EXPECT_EQ(db_.Line("SELECT f(a => 3), n FROM rows_of()"), "3,2");
-  EXPECT_EQ(db_.Line("SELECT prosrc, procost FROM pg_proc WHERE proname = 'f'"), "SELECT a,100");
-  for (const std::string_view text :
-       {"CREATE FUNCTION g() RETURNS int LANGUAGE plpgsql AS 'BEGIN RETURN 1; END'",
-        "CREATE FUNCTION g() RETURNS int LANGUAGE sql AS 'SELECT 1; SELECT 2'",
-        "CREATE FUNCTION g() RETURNS int SECURITY DEFINER RETURN 1",
-        "CREATE FUNCTION g(VARIADIC int[]) RETURNS int RETURN 1",
-        "CREATE FUNCTION g(anyelement) RETURNS int LANGUAGE sql AS 'SELECT 1'",
-        "CREATE FUNCTION pg_temp.g() RETURNS int RETURN 1",
-        "CREATE PROCEDURE p() LANGUAGE sql AS 'SELECT 1'",
-        "CREATE AGGREGATE a(int) (sfunc = int4pl, stype = int)",
-        "CREATE OPERATOR ### (rightarg = int, function = f)", "ALTER FUNCTION f RENAME TO g",
-        "ALTER TABLE t ADD CHECK (f(n) > 0)", "ALTER TABLE t ALTER n SET DEFAULT f()",
-        "CREATE INDEX ON t (f(n))", "CREATE VIEW v AS SELECT f(a => 1)"}) {
-    EXPECT_EQ(db_.Ask(text).state, "0A000") << text;
-  }
-}
-
 }  // namespace
 }  // namespace coterie::sql

@@ -1,7 +1,9 @@
 #include <fmt/format.h>
 #include <gtest/gtest.h>
 
+#include "sql/catalog/layout.h"
 #include "sql/mutants.h"
+#include "sql/state/work.h"
 #include "sql/testing/bed.h"
 
 namespace coterie::sql {
@@ -39,19 +41,24 @@ TEST(RowVersion, IsTestedAgainAfterALockWait) {
   active_mutant = Mutant::kNone;
 }
 
-// Claim: xmin also shows an update by a node that has not heard of version 12 yet.
+// Claim: a row that was stored without an xmin has one, which follows its values.
 TEST(RowVersion, OfOlderRowsFollowsTheirValues) {
   testing::Bed db;
-  const auto version_after = [&db](std::string_view statement) {
-    db.SetVersion(11);
-    EXPECT_EQ(db.Ask(statement).error, "");
-    EXPECT_EQ(db.Ask("SELECT v, xmin FROM t").state, "0A000");
-    db.SetVersion(12);
+  db.Ask("CREATE TABLE t AS SELECT 1 AS v");
+  const auto version_with = [&db](std::int64_t value) {
+    const TablePtr table = db.database().catalog()->Find(kPublic, "t");
+    std::string stored;
+    AppendValues(std::span(table->types).first(1), Row{Datum(value)}, stored);
+    Work work(db.database());
+    for (const std::string& key : db.ranges().Keys()) {
+      if (key.starts_with(table->prefix)) EXPECT_TRUE(work.Put(key, stored));
+    }
+    EXPECT_TRUE(db.sim().BlockOn(work.Commit()));
     return db.Line("SELECT xmin FROM t");
   };
-  const std::string first = version_after("CREATE TABLE t AS SELECT 1 AS v");
-  EXPECT_EQ(version_after("ALTER TABLE t ADD w int"), first);
-  const std::string second = version_after("UPDATE t SET v = 2");
+  const std::string first = version_with(1);
+  EXPECT_EQ(db.Line("ALTER TABLE t ADD w int; SELECT xmin FROM t"), first);
+  const std::string second = version_with(2);
   EXPECT_NE(second, first);
   const std::string update = fmt::format("UPDATE t SET v = v WHERE xmin = '{}'", second);
   EXPECT_EQ(db.Ask(update).tag, "UPDATE 1");

@@ -57,27 +57,6 @@ struct SecuredBed : testing::Bed {
   door::FakeAccess users{database().world()};
 };
 
-// An older node would fail to call such a function, and would ignore the setting at a login.
-TEST(StoredSettings, WaitUntilAllNodesKnowTheirNames) {
-  SecuredBed db;
-  ASSERT_EQ(db.Line("CREATE FUNCTION f() RETURNS int LANGUAGE sql AS 'SELECT 1'"), "");
-  for (const std::string owner : {"ALTER ROLE north ", "ALTER ROLE ALL ", "ALTER FUNCTION f() "}) {
-    db.SetVersion(11);
-    for (const char* known : {"SET jit = off", "SET hnsw.ef_search = 80", "RESET wal_level"})
-      EXPECT_EQ(db.Ask(owner + known).error, "") << owner << known;
-    for (const char* added :
-         {"SET WAL_SENDER_TIMEOUT = '5s'", "SET autovacuum_naptime FROM CURRENT",
-          "SET coterie.xmin_warning = off", "SET default_with_oids = off"}) {
-      db.SetVersion(11);
-      EXPECT_EQ(db.Ask(owner + added).state, "0A000") << owner << added;
-      db.SetVersion(12);
-      EXPECT_EQ(db.Ask(owner + added).error, "") << owner << added;
-    }
-  }
-  db.SetVersion(11);
-  EXPECT_EQ(db.Line("SET wal_sender_timeout = '5s'; SHOW wal_sender_timeout"), "5s");
-}
-
 std::string DivideByVisibleRows() {
   SecuredBed db;
   db.Ask("ALTER POLICY own ON note USING (tenant IN (SELECT current_user::text))");
@@ -161,36 +140,16 @@ TEST(Revoke, OfExecuteReachesOlderSnapshots) {
   }
 }
 
-// A snapshot has its own rows and the newest policies. Without table locks, it fails instead.
+// A snapshot has its own rows and the newest policies.
 TEST(RowSecurity, ReachesOlderSnapshots) {
-  for (const unsigned version : {11U, 12U}) {
-    SecuredBed db;
-    db.database().host.has_feature = [version](Feature one) { return HasFeature(version, one); };
-    db.Ask("CREATE TABLE other (); GRANT SELECT ON other TO north");
-    const auto reader = db.Connect();
-    db.Ask(*reader, "SET ROLE north");
-    db.Ask(*reader, "BEGIN ISOLATION LEVEL REPEATABLE READ; TABLE other");
-    EXPECT_EQ(db.Ask("ALTER POLICY own ON note USING (id > 2)").error, "");
-    db.Ask("INSERT INTO note VALUES (4, 'north', 4)");
-    EXPECT_EQ(db.Line(*reader, "SELECT id FROM note").substr(0, 5), version == 11 ? "40001" : "3");
-  }
-}
-
-// The writers of a table from format version 11 keep their use of its sequence, as a grant that can
-// be revoked. A later writer gets none.
-TEST(OldSequences, KeepOnlyTheirWriters) {
   SecuredBed db;
-  db.database().host.has_feature = [](Feature feature) { return HasFeature(11, feature); };
-  EXPECT_EQ(db.Ask("CREATE TABLE log (id serial); GRANT INSERT ON log TO north").error, "");
-  EXPECT_EQ(db.Ask("REVOKE USAGE ON log_id_seq FROM north").state, "0A000");
-  db.database().host.has_feature = [](Feature) { return true; };
-  const std::string insert = "INSERT INTO log DEFAULT VALUES";
-  EXPECT_EQ(db.StateAs("north", insert), "");
-  EXPECT_EQ(db.Ask("GRANT INSERT ON log TO night").error, "");
-  EXPECT_EQ(db.StateAs("north", insert), "");
-  EXPECT_EQ(db.StateAs("night", insert), "42501");
-  EXPECT_EQ(db.Ask("REVOKE USAGE ON log_id_seq FROM north").error, "");
-  EXPECT_EQ(db.StateAs("north", insert), "42501");
+  db.Ask("CREATE TABLE other (); GRANT SELECT ON other TO north");
+  const auto reader = db.Connect();
+  db.Ask(*reader, "SET ROLE north");
+  db.Ask(*reader, "BEGIN ISOLATION LEVEL REPEATABLE READ; TABLE other");
+  EXPECT_EQ(db.Ask("ALTER POLICY own ON note USING (id > 2)").error, "");
+  db.Ask("INSERT INTO note VALUES (4, 'north', 4)");
+  EXPECT_EQ(db.Line(*reader, "SELECT id FROM note"), "3");
 }
 
 // A stored value of a setting that no longer exists is neither applied nor shown.
@@ -278,42 +237,6 @@ TEST(Ownership, OfAViewDoesNotOutliveAGrant) {
   EXPECT_EQ(db.Ask("DROP ROLE maker").state, "2BP01");
   EXPECT_EQ(db.Ask("REASSIGN OWNED BY maker TO postgres; DROP ROLE maker").error, "");
   EXPECT_EQ(db.StateAs("night", "TABLE v"), "");
-}
-
-// Before format version 11, grants are on keys and nothing new is stored. Those grants count
-// afterwards too, until they are revoked.
-TEST(Ownership, WaitsForTheUpgrade) {
-  testing::Bed db;
-  door::FakeAccess users(db.database().world());
-  db.database().host.access = &users.access;
-  db.database().host.has_feature = [](Feature feature) { return HasFeature(10, feature); };
-  users.store.upgraded = false;
-  EXPECT_EQ(db.Ask("CREATE USER ann; CREATE ROLE staff ROLE ann; CREATE TABLE t (n int); "
-                   "CREATE VIEW v AS TABLE t; CREATE SCHEMA s; GRANT SELECT ON v TO staff")
-                .error,
-            "");
-  for (const char* text :
-       {"CREATE POLICY p ON t", "ALTER TABLE t ENABLE ROW LEVEL SECURITY", "DROP OWNED BY ann",
-        "GRANT SELECT (n) ON t TO ann", "GRANT SELECT ON t TO ann WITH GRANT OPTION",
-        "ALTER ROLE ann BYPASSRLS", "CREATE ROLE r IN ROLE staff",
-        "ALTER DEFAULT PRIVILEGES GRANT SELECT ON TABLES TO ann", "ALTER ROLE ann RENAME TO b",
-        "REVOKE USAGE ON SCHEMA s FROM ann"}) {
-    EXPECT_EQ(db.Ask(text).state, "0A000") << text;
-  }
-  EXPECT_EQ(db.Ask("ALTER TABLE t OWNER TO ann; CREATE SCHEMA AUTHORIZATION ann").error, "");
-  for (const auto& [oid, schema] : db.database().catalog()->schemas()) {
-    EXPECT_FALSE(schema.name() == "ann" && schema.has_security());
-  }
-  EXPECT_FALSE(db.database().catalog()->Find(kPublic, "t")->stored.has_security());
-  db.database().host.has_feature = [](Feature) { return true; };
-  users.store.upgraded = true;
-  constexpr std::string_view kRead = "SET LOCAL ROLE ann; SELECT count(*) FROM v";
-  EXPECT_EQ(db.Line(kRead), "0");
-  EXPECT_EQ(db.Line("SELECT relacl, has_schema_privilege('ann', 's', 'usage') FROM pg_class "
-                    "WHERE relname = 'v'"),
-            "{postgres=arwdDxt/postgres,staff=r/postgres},t");
-  db.Ask("REVOKE SELECT ON v FROM staff");
-  EXPECT_EQ(db.Ask(kRead).state, "42501");
 }
 
 // After any sequence of grants and revocations with CASCADE, exactly those roles have the privilege

@@ -3,7 +3,6 @@
 #include <set>
 #include "sql/catalog/session_function.h"
 #include "sql/catalog/system_tables.h"
-#include "sql/state/setting_table.h"
 #include "sql/types/function.h"
 #include "sql/types/type.h"
 
@@ -30,18 +29,6 @@ TEST(BuiltInVersions, ReleasedVersionsKeepTheirRows) {
   EXPECT_EQ(CountByVersion(SystemTables(), of_relation),
             (RowsByVersion{{10, 80}, {11, 43}, {12, 1}}));
   EXPECT_EQ(CountByVersion(InformationViews(), of_relation), (RowsByVersion{{10, 10}, {11, 40}}));
-}
-
-// Version 11 stores any name with an extension's prefix, so pgvector's settings need not wait.
-TEST(BuiltInVersions, Version11KeepsItsSettings) {
-  int storable = 0;
-  for (const auto settings : {AllSettings(), UnlistedSettings()}) {
-    for (const SettingInfo& info : settings) {
-      const bool of_pgvector = info.name.starts_with("hnsw.") || info.name.starts_with("ivfflat.");
-      if (!info.stored_with && !of_pgvector) ++storable;
-    }
-  }
-  EXPECT_EQ(storable, 138);
 }
 
 TEST(BuiltInVersions, Version10KeepsItsSessionFunctions) {

@@ -29,9 +29,8 @@ struct SnapshotStory {
 };
 
 /// "", or the first thing that was not as told.
-std::string PlaySnapshotStory(const SnapshotStory& story, std::uint32_t version) {
+std::string PlaySnapshotStory(const SnapshotStory& story) {
   Bed db;
-  db.SetVersion(version);
   db.shares_table_locks = false;  // which would hide the faults
   const std::array<std::unique_ptr<Session>, 2> clients = {db.Connect(), db.ConnectElsewhere()};
   std::array<std::shared_ptr<std::optional<Seen>>, 2> answers;
@@ -162,12 +161,10 @@ const std::vector<SnapshotStory>& SnapshotStories() {
 // Each scenario gives its expected result, and a different one when its mutant is enabled.
 TEST(Snapshots, StoriesHoldAndKillTheirMutants) {
   for (const SnapshotStory& story : SnapshotStories()) {
-    for (const std::uint32_t version : {11U, 12U}) {
-      EXPECT_EQ(PlaySnapshotStory(story, version), "") << story.name << version;
-      active_mutant = story.mutant;
-      EXPECT_NE(PlaySnapshotStory(story, version), "") << story.name << version;
-      active_mutant = Mutant::kNone;
-    }
+    EXPECT_EQ(PlaySnapshotStory(story), "") << story.name;
+    active_mutant = story.mutant;
+    EXPECT_NE(PlaySnapshotStory(story), "") << story.name;
+    active_mutant = Mutant::kNone;
   }
 }
 
@@ -209,32 +206,10 @@ TEST(Snapshots, AreTakenByTheFirstQuery) {
                                   {1, "INSERT INTO t VALUES (1)"},
                                   {0, "SELECT 1", "1"},
                                   {1, "INSERT INTO t VALUES (2)"},
-                                  {0, "TABLE t", "1"}}},
-                                12),
+                                  {0, "TABLE t", "1"}}}),
               "")
         << first;
   }
-}
-
-// Claim: no definition has pg_export_snapshot while a node may not know it.
-TEST(Snapshots, ExportsWaitForTheFormatVersion) {
-  Bed db;
-  const std::string_view view = "CREATE VIEW v AS SELECT pg_export_snapshot()";
-  db.database().host.has_feature = [](Feature feature) { return HasFeature(11, feature); };
-  EXPECT_EQ(db.Ask(view).state, "0A000");
-  db.database().host.has_feature = [](Feature) { return true; };
-  EXPECT_EQ(db.Ask(view).state, "");
-}
-
-// Claim: before format version 11, a WITH query that changes a table cannot name it again.
-TEST(Snapshots, WritingWithWaitsForTheFormatVersion) {
-  Bed db;
-  db.Ask("CREATE TABLE t AS SELECT 1 AS n");
-  const std::string_view text = "WITH u AS (UPDATE t SET n = 2) SELECT n FROM t";
-  db.database().host.has_feature = [](Feature feature) { return HasFeature(10, feature); };
-  EXPECT_EQ(db.Ask(text).state, "0A000");
-  db.database().host.has_feature = [](Feature) { return true; };
-  EXPECT_EQ(db.Line(text), "1");
 }
 
 // Claim: a subtransaction makes no request of its own.
@@ -255,8 +230,8 @@ TEST(Snapshots, SubtransactionsAreLocal) {
 // Claim: a statement that has committed something is not run again after a conflict.
 TEST(Snapshots, NoRetryAfterACommit) {
   Bed db;
-  db.SetVersion(11);
-  const auto other = db.Connect();
+  db.shares_table_locks = false;
+  const auto other = db.ConnectElsewhere();
   db.Ask("CREATE TABLE t (n int); SELECT pg_advisory_lock(1)");
   const auto answer = db.Start(*other,
                                "DO $$ BEGIN INSERT INTO t VALUES (1); COMMIT; "

@@ -19,7 +19,7 @@ namespace {
 struct TableLockStep {
   std::size_t client;  ///< 0 and 2 share a node
   /// A statement, or: "" looks at the client's last one again; "cut" keeps the nodes from hearing
-  /// of each other's locks; "wait" lets 3 s pass; "v11" and "v12" set the format version.
+  /// of each other's locks; "wait" lets 3 s pass.
   std::string text;
   std::string answer{};  ///< rows as LineOf has them, a SQLSTATE, or "..." while it waits
 };
@@ -38,7 +38,6 @@ std::string PlayTableLocks(const TableLockSteps& steps, Mutant mutant = Mutant::
   for (const auto& [client, text, expected] : steps) {
     if (text == "cut") db.shares_table_locks = false;
     if (text == "wait") db.sim().RunFor(3s);
-    if (text.starts_with("v1")) db.SetVersion(text == "v11" ? 11 : 12);
     if (!text.empty() && text[0] >= 'a') continue;
     if (!text.empty()) last[client] = db.Start(*clients[client], text);
     db.sim().RunFor(150ms);
@@ -340,36 +339,31 @@ TEST(TableLocks, AWriterThatPassesALostLockIsNotLost) {
 }
 
 TEST(TableLocks, ARowWithANewerColumnIsNotTakenForDamage) {
-  for (const char* const fault : {"cut", "v11"}) {
-    for (const auto& [statement, answer] :
-         {std::pair("BEGIN; UPDATE t SET v = v + 1", "40001"),
-          std::pair("BEGIN; TABLE t FOR UPDATE", "40001"),
-          std::pair("BEGIN; EXPLAIN ANALYZE UPDATE t SET v = v + 1", "40001"),
-          std::pair("BEGIN; INSERT INTO t VALUES (1, 0) ON CONFLICT (id) DO UPDATE SET v = t.v + 1",
-                    "40001"),
-          std::pair("SELECT w.v FROM t w FOR UPDATE", "10")}) {
-      EXPECT_EQ(PlayTableLocks({{0, fault},
-                                {0, "BEGIN; ALTER TABLE t ADD w int; UPDATE t SET w = v"},
-                                {1, statement, "..."},
-                                {0, "COMMIT"},
-                                {1, "wait"},
-                                {1, "", answer}}),
-                "")
-          << fault << ": " << statement;
-    }
+  for (const auto& [statement, answer] :
+       {std::pair("BEGIN; UPDATE t SET v = v + 1", "40001"),
+        std::pair("BEGIN; TABLE t FOR UPDATE", "40001"),
+        std::pair("BEGIN; EXPLAIN ANALYZE UPDATE t SET v = v + 1", "40001"),
+        std::pair("BEGIN; INSERT INTO t VALUES (1, 0) ON CONFLICT (id) DO UPDATE SET v = t.v + 1",
+                  "40001"),
+        std::pair("SELECT w.v FROM t w FOR UPDATE", "10")}) {
+    EXPECT_EQ(PlayTableLocks({{0, "cut"},
+                              {0, "BEGIN; ALTER TABLE t ADD w int; UPDATE t SET w = v"},
+                              {1, statement, "..."},
+                              {0, "COMMIT"},
+                              {1, "wait"},
+                              {1, "", answer}}),
+              "")
+        << statement;
   }
 }
 
 TEST(TableLocks, NoNullPassesAConstraintThatIsDroppedAndSetAgain) {
-  for (const char* const fault : {"cut", "v11"}) {
-    EXPECT_EQ(PlayTableLocks({{0, "ALTER TABLE t ALTER v SET NOT NULL"},
-                              {0, fault},
-                              {1, "BEGIN; INSERT INTO t VALUES (2, 20)"},
-                              {0, "ALTER TABLE t ALTER v DROP NOT NULL"},
-                              {1, "INSERT INTO t VALUES (3, NULL)", "40001"}}),
-              "")
-        << fault;
-  }
+  EXPECT_EQ(PlayTableLocks({{0, "ALTER TABLE t ALTER v SET NOT NULL"},
+                            {0, "cut"},
+                            {1, "BEGIN; INSERT INTO t VALUES (2, 20)"},
+                            {0, "ALTER TABLE t ALTER v DROP NOT NULL"},
+                            {1, "INSERT INTO t VALUES (3, NULL)", "40001"}}),
+            "");
 }
 
 TEST(TableLocks, ChangesThatMissEachOtherDoNotBothCommit) {
@@ -379,20 +373,6 @@ TEST(TableLocks, ChangesThatMissEachOtherDoNotBothCommit) {
                             {0, "COMMIT", "40001"}}),
             "");
   EXPECT_EQ(PlayTableLocks({{0, "cut"}, {0, "BEGIN; LOCK t"}, {1, "BEGIN; LOCK t", "..."}}), "");
-}
-
-TEST(TableLocks, ATransactionFromBeforeTheUpgradeLosesNoWrite) {
-  EXPECT_EQ(PlayTableLocks({{0, "v11"},
-                            {1, "BEGIN; INSERT INTO t VALUES (2, 20)"},
-                            {2, "BEGIN; INSERT INTO t VALUES (3, 30)"},
-                            {0, "v12"},
-                            {0, fmt::format("BEGIN; {}", kCopyTable)},
-                            {1, "COMMIT"},
-                            {0, "COMMIT", "40001"},
-                            {0, kCopyTable},
-                            {2, "COMMIT", "40001"},
-                            {0, "SELECT sum(v) FROM t", "30"}}),
-            "");
 }
 
 }  // namespace

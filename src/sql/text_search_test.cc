@@ -5,22 +5,6 @@
 namespace coterie::sql {
 namespace {
 
-// Claim: nothing of text search is stored while some node could not read it.
-TEST(TextSearchObjects, WaitForVersion11) {
-  testing::Bed db;
-  db.Ask("CREATE TABLE t (body text)");
-  db.database().host.has_feature = [](Feature feature) { return HasFeature(10, feature); };
-  for (const std::string_view text :
-       {"CREATE TEXT SEARCH CONFIGURATION c (COPY = english)",
-        "CREATE TEXT SEARCH DICTIONARY d (TEMPLATE = simple)", "CREATE EXTENSION pg_trgm",
-        "CREATE EXTENSION unaccent", "ALTER TABLE t ADD words tsvector",
-        "ALTER TABLE t ADD language regconfig",
-        "CREATE VIEW v AS SELECT body @@ 'a' AS found FROM t",
-        "CREATE VIEW v AS SELECT word FROM ts_stat('')"}) {
-    EXPECT_EQ(db.Ask(text).state, "0A000") << text;
-  }
-}
-
 // Claim: what needs a file on the server, or would change a built-in object, is refused by name.
 TEST(TextSearchObjects, RefuseServerFiles) {
   testing::Bed db;

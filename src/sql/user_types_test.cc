@@ -144,21 +144,5 @@ TEST(UserTypes, OldValuesInTemporaryTablesAreNotMisread) {
   EXPECT_EQ(db.Line(*other, "SELECT v FROM t"), "(1,x)");
 }
 
-// Claim: before format version 11 no statement stores a type that older nodes do not know.
-TEST(UserTypes, WaitForTheUpgrade) {
-  testing::Bed db;
-  db.database().host.has_feature = [](Feature feature) { return HasFeature(10, feature); };
-  ASSERT_EQ(db.Ask("CREATE TYPE e AS ENUM ('x'); CREATE TABLE t AS SELECT 1 AS a").state, "");
-  for (const char* const statement :
-       {"CREATE DOMAIN d AS int", "CREATE TYPE c AS (a int)", "CREATE TABLE u (v t)",
-        "CREATE VIEW v AS SELECT (NULL::t).a", "CREATE VIEW v AS SELECT (ARRAY[1])[1:1]",
-        "CREATE VIEW v AS SELECT (r).f1 FROM (SELECT ROW(1) AS r) s",
-        "CREATE VIEW v AS SELECT width_bucket(1, ARRAY[1])",
-        "ALTER TYPE e RENAME VALUE 'x' TO 'y'"}) {
-    EXPECT_EQ(db.Ask(statement).state, "0A000") << statement;
-  }
-  EXPECT_EQ(db.Line("SELECT pg_typeof(t) FROM t"), "record");
-}
-
 }  // namespace
 }  // namespace coterie::sql

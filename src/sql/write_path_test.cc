@@ -173,21 +173,6 @@ TEST(Triggers, AreNotMissedByAnOpenTransaction) {
             "");
 }
 
-// Claim: what a node of version 10 would ignore is refused until all nodes know it.
-TEST(Triggers, WaitForVersion11) {
-  Bed db;
-  db.Ask("CREATE TABLE t (id int PRIMARY KEY, boss int REFERENCES t); CREATE VIEW v AS TABLE t");
-  db.database().host.has_feature = [](Feature feature) { return HasFeature(10, feature); };
-  for (const std::string_view text :
-       {"CREATE TRIGGER f BEFORE UPDATE ON t EXECUTE FUNCTION suppress_redundant_updates_trigger()",
-        "ALTER TABLE t DISABLE TRIGGER ALL", "ALTER VIEW v SET (check_option = local)",
-        "CREATE VIEW w AS TABLE t WITH CHECK OPTION",
-        "MERGE INTO t USING v ON true WHEN MATCHED THEN DELETE"}) {
-    EXPECT_EQ(db.Ask(text).state, "0A000") << text;
-  }
-  EXPECT_EQ(db.Line("INSERT INTO v VALUES (1) RETURNING id"), "1");
-}
-
 /// A transaction's deferred events, kept by copying.
 struct DeferredModel {
   std::vector<int> waiting;

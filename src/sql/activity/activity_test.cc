@@ -144,16 +144,6 @@ TEST(Activity, AnExpiredIdDoesNotCommit) {
   active_mutant = Mutant::kNone;
 }
 
-// Claim: before format version 11 nothing of transaction IDs is written, and sizes are NULL.
-TEST(Activity, WaitsForTheUpgrade) {
-  testing::Bed db;
-  db.Ask("CREATE TABLE t (n int)");
-  db.database().host.has_feature = [](Feature feature) { return HasFeature(10, feature); };
-  EXPECT_EQ(db.Ask("SELECT txid_current()").state, "0A000");
-  EXPECT_EQ(db.Line("SELECT pg_relation_size('t'), pg_database_size('postgres')"), "NULL,NULL");
-  EXPECT_EQ(db.ranges().CountOf("\1x"), 0U);
-}
-
 // Claim: process IDs are positive for every node ID, and name their node.
 TEST(Activity, ProcessIdsFit) {
   for (std::uint64_t node = 1; node <= 65535; ++node) {

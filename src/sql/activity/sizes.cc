@@ -16,12 +16,11 @@ using runtime::Task;
 
 namespace {
 
-/// `prefix` "": the whole keyspace. NULL before format version 11.
+/// `prefix` "": the whole keyspace.
 Task<SqlResult<Datum>> SizeOfPrefixes(Execution* x, std::string keyspace,
                                       std::vector<std::string> prefixes) {
   constexpr Duration kSizeTimeout = 10s;
   Database& database = x->session.database;
-  if (!database.host.has_feature(Feature::kSqlActivity)) co_return Datum();
   std::uint64_t total = 0;
   for (const std::string& prefix : prefixes) {
     const Result<std::uint64_t> bytes = co_await database.ranges().SizeOf(

@@ -20,8 +20,6 @@ namespace {
 
 Task<SqlResult<Datum>> CurrentTransactionId(Row, Execution* x) {
   SessionState& session = x->session;
-  if (!session.database.host.has_feature(Feature::kSqlActivity))
-    co_return Refuse("0A000", "transaction IDs are not supported until all nodes are upgraded");
   std::uint64_t& id = session.activity.transaction_id;
   if (id == 0) {
     COT_CO_ASSIGN(id, co_await session.database.transaction_ids().Assign());
@@ -64,8 +62,6 @@ Task<SqlResult<Datum>> CurrentTransactionSnapshot(Row, Execution* x) {
 }
 
 Task<SqlResult<Datum>> ExportTransactionSnapshot(Row, Execution* x) {
-  if (!x->session.database.host.has_feature(Feature::kFixedSnapshots))
-    co_return Refuse("0A000", "pg_export_snapshot is not supported until all nodes are upgraded");
   if (x->work.savepoint_depth() > 0)
     co_return Refuse("25001", "cannot export a snapshot from a subtransaction");
   const Settings& settings = x->session.settings;

@@ -337,8 +337,6 @@ class Binder {
 
   // coerce.cc
   Oid TypeOf(const Expr& expression) const;
-  /// Error: 0A000, not all nodes know the type yet.
-  SqlStatus CheckTypeVersion(Oid type) const;
   SqlResult<ExprPtr> CoerceLiteral(ExprPtr value, Oid type, std::int32_t modifier,
                                    CastContext context);
   SqlResult<ExprPtr> CoerceColumn(ExprPtr value, const catalog::Column& column);
@@ -558,7 +556,6 @@ class Binder {
     LockingClauses clauses{};
   };
   LockedQuery locked_query_;
-  std::map<Oid, int> reads_;  // how often the statement names each table
   TableUses uses_;
   Authority authority_;
   Oid view_schema_ = 0;        // of the view whose query it binds; 0: of none

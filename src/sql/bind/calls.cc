@@ -103,14 +103,10 @@ SqlResult<ExprPtr> Binder::BindFunction(std::string_view name, Exprs arguments, 
   if (call->cast && IsComposite(types[0]))
     return Refuse("42883", fmt::format("function {}(record) does not exist", name), location);
   if (!call->cast) return BindResolved(std::move(*call), std::move(arguments), location);
-  COT_TRY(CheckTypeVersion(call->result));
   return Coerce(std::move(arguments[0]), call->result, -1, CastContext::kExplicit);
 }
 
 SqlResult<ExprPtr> Binder::BindResolved(FunctionCall call, Exprs arguments, int location) {
-  if (call.function != nullptr && call.function->since > kSinceBase)
-    COT_TRY(RoutineBinder(*this).CheckStorable(call.function->name, call.function->since));
-  COT_TRY(CheckTypeVersion(call.result));
   if (call.function != nullptr && call.function->volatility == 'v') ++volatiles_;
   for (std::size_t i = 0; i < arguments.size() && i < call.arguments.size(); ++i) {
     COT_ASSIGN(arguments[i],
@@ -141,7 +137,6 @@ SqlResult<ExprPtr> Binder::BindFieldOrCast(const PgQuery__FuncCall& call, const 
     if (from != type_oid::kUnknown && way != Pathway::Kind::kSame && way != Pathway::Kind::kText)
       return ExprPtr();
   }
-  COT_TRY(RoutineBinder(*this).CheckStorable("a field or a type in the place of a function"));
   if (is_field) return SelectField(argument, name, call.location);
   return Coerce(argument, type, -1, CastContext::kExplicit);
 }
@@ -160,8 +155,6 @@ SqlResult<ExprPtr> Binder::BindBuiltInCall(const PgQuery__FuncCall& call, Exprs 
     for (const ExprPtr& argument : arguments) types.push_back(TypeOf(*argument));
     auto found = ResolveFunction(name, types, false, context_->names.get());
     if (found && found->aggregate != nullptr) {
-      if (found->aggregate->since > kSinceBase)
-        COT_TRY(RoutineBinder(*this).CheckStorable(name, found->aggregate->since));
       for (std::size_t i = 0; i < arguments.size(); ++i) {
         COT_ASSIGN(arguments[i], Coerce(std::move(arguments[i]), found->arguments[i], -1,
                                         CastContext::kImplicit));

@@ -145,12 +145,6 @@ SqlResult<ExprPtr> ClusterCallBinder::Bind(RoutineBinder::Written* written) {
     if (names.bound() != nullptr || names.objects().SchemaOf(kClusterSchema) != 0) return ExprPtr();
     return refuse(UnknownClusterFunction(call));
   }
-  if (IsStoringDefinition() && !binder_.session_.database.host.has_feature(Feature::kTopicViews)) {
-    return refuse({.state = "0A000",
-                   .message = fmt::format("{} is not supported in a definition before all nodes "
-                                          "are upgraded",
-                                          function->name)});
-  }
   auto positions = PlaceClusterArguments(call, *function);
   if (!positions) return refuse(std::move(positions.error()));
   std::vector<ExprPtr> arguments;

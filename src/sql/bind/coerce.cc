@@ -90,15 +90,6 @@ Oid Binder::TypeOf(const Expr& expression) const {
   return settled == 0 ? type_oid::kUnknown : settled;
 }
 
-SqlStatus Binder::CheckTypeVersion(Oid type) const {
-  const Since since = SinceOfType(type);
-  const Feature needed =
-      since > kSinceDefault ? Feature::kFixedSnapshots : Feature::kSqlMoreBuiltins;
-  if (since <= kSinceBase || session_.database.host.has_feature(needed)) return {};
-  return Refuse("0A000", fmt::format("type {} is not supported before all nodes are upgraded",
-                                     FormatType(type, -1)));
-}
-
 SqlResult<ExprPtr> Binder::Coerce(ExprPtr value, Oid type, std::int32_t modifier,
                                   CastContext context) {
   COT_TRY(Step());
@@ -261,8 +252,6 @@ SqlResult<Binder::TypeRef> Binder::FindTypeOf(const PgQuery__TypeName& name) {
   SqlResult<Oid> found = ResolveType(*context_->names, DottedNameOf(names));
   if (!found) return std::unexpected(At(std::move(found.error()), name.location));
   const Oid type = *found;
-  if (IsRowType(DefiningType(type)) && !session_.database.host.has_feature(Feature::kSqlDomains))
-    return Refuse("0A000", "row types are not supported before all nodes are upgraded");
   if (type == 0) {
     return Refuse("42704", fmt::format("type \"{}\" does not exist", word), name.location);
   }
@@ -284,7 +273,6 @@ SqlResult<Binder::TypeRef> Binder::FindTypeOf(const PgQuery__TypeName& name) {
   if (out.type == 0) {
     return Refuse("42704", fmt::format("type \"{}[]\" does not exist", word), name.location);
   }
-  COT_TRY(CheckTypeVersion(out.type));
   return out;
 }
 

@@ -89,16 +89,12 @@ SqlResult<Oid> Binder::FindCollation(Nodes name, Oid type) {
   // Until format version 11, the collations that sort by bytes were accepted and had no effect.
   if (ignores_collate_) {
     COT_TRY(CheckCollation(name));
-  } else if (names.bound() != nullptr
-                 ? names.bound()->collates()
-                 : session_.database.host.has_feature(Feature::kSqlCollations)) {
+  } else if (names.bound() == nullptr || names.bound()->collates()) {
     std::vector<std::string> words;
     for (const Node* node : name) words.emplace_back(WordOf(node));
     COT_ASSIGN(collation, LookUpCollation(names, words));
-  } else if (!CheckCollation(name)) {
-    return Refuse("0A000",
-                  fmt::format("collation \"{}\" is not supported before all nodes are upgraded",
-                              LastWord(name)));
+  } else {
+    COT_TRY(CheckCollation(name));
   }
   if (type != 0 && !IsCollatable(type))
     return std::unexpected(At(RefuseUncollatable(type).error(), -1));
@@ -122,7 +118,6 @@ SqlResult<ExprPtr> CollationBinder::BindCollate(const PgQuery__CollateClause& cl
 }
 
 SqlResult<ExprPtr> CollationBinder::BindCollationFor(const Expr& value) {
-  COT_TRY(RoutineBinder(binder_).CheckStorable("COLLATION FOR"));
   const Oid type = binder_.TypeOf(value);
   if (!IsCollatable(type)) return std::unexpected(binder_.At(RefuseUncollatable(type).error(), -1));
   const Derivation derived = DerivationOf(value);
@@ -148,8 +143,7 @@ SqlResult<Derivation> CollationBinder::Derive(std::span<const ExprPtr> operands)
   const Derivation out = DerivationOf(operands);
   const auto is_of_name = [](const ExprPtr& one) { return IsComputedFromName(*one); };
   if (out == Derivation() && std::ranges::any_of(operands, is_of_name) &&
-      !binder_.ignores_collate_ && !HasVersion11TextRules(binder_.session_) &&
-      binder_.session_.database.host.has_feature(Feature::kSqlTextRules)) {
+      !binder_.ignores_collate_ && !HasVersion11TextRules(binder_.session_)) {
     return Derivation::Implicit(kCCollation);
   }
   if (out.strength != Strength::kExplicit) return out;

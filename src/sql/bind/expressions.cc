@@ -150,7 +150,6 @@ SqlResult<ExprPtr> Binder::BindConstant(const PgQuery__AConst& constant) {
       out->value = Datum::Text(constant.sval->sval);
       break;
     default: {
-      COT_TRY(CheckTypeVersion(type_oid::kBit));
       out->type = type_oid::kBit;
       auto bits = FromText(out->type, -1, constant.bsval->bsval, context_->call.style);
       if (!bits) return std::unexpected(At(std::move(bits.error()), constant.location));
@@ -288,7 +287,6 @@ SqlResult<ExprPtr> Binder::BindCast(const PgQuery__TypeCast& cast) {
   COT_ASSIGN(ExprPtr value,
              of_array ? BindArray(*cast.arg->a_array_expr, ElementOf(base)) : Bind(cast.arg));
   if (of_array && !IsTrueArray(base)) {
-    COT_TRY(RoutineBinder(*this).CheckStorable("a cast of ARRAY to a vector"));
     value = VectorTextOf(std::move(value));
   }
   if (to.type == type_oid::kRecord && IsComposite(value->type)) return value;
@@ -335,8 +333,6 @@ SqlResult<ExprPtr> Binder::BindArray(const PgQuery__AArrayExpr& array, Oid eleme
                   fmt::format("could not find array type for data type {}", FormatType(type, -1)),
                   array.location);
   }
-  if (whole == type_oid::kRecordArray)
-    COT_TRY(RoutineBinder(*this).CheckStorable("an array of rows"));
   ExprPtr out = Expr::Make(Kind::kArray, whole, std::move(elements));
   out->joined = nests;
   if (element == 0) out->modifier = CommonModifier(out->arguments);

@@ -6,20 +6,11 @@
 #include "sql/bind/hooks.h"
 #include "sql/bind/routine_binder.h"
 #include "sql/bind/session_calls.h"
-#include "sql/catalog/token_places.h"
 #include "sql/types/coercion.h"
 #include "sql/types/extensions/extension.h"
 #include "sql/types/names.h"
 
 namespace coterie::sql {
-
-void RoutineBinder::NoteUse(const std::vector<std::string>& name, const catalog::Function& function,
-                            int location) const {
-  catalog::Bindings::Name* const recorded =
-      binder_.context_->names->Record("f", name, function.oid());
-  if (recorded != nullptr && IsExtensionMember(function.oid()))
-    NotePlaceOfUse(binder_.text_, location, recorded);
-}
 
 // [PG15 §10.3], step 2.
 bool RoutineBinder::IsCastToExtensionType(const CallSignature& call) const {

@@ -176,8 +176,6 @@ SqlResult<TablePtr> Binder::FindTable(const PgQuery__RangeVar& name, Privileges 
   SqlResult<TablePtr> found = ResolveTable(names, DottedNameOf(name));
   if (!found) return std::unexpected(At(std::move(found.error()), name.location));
   if (TablePtr table = std::move(*found)) {
-    if (table->oid() < kFirstUserOid && SinceOfRelation(*table) > kSinceBase)
-      COT_TRY(RoutineBinder(*this).CheckStorable(table->name()));
     names.NoteTable(name.schemaname, *table, name.location);
     COT_TRY(UseRelation(*table, name, needed));
     return table;
@@ -213,7 +211,6 @@ SqlStatus Binder::Enter(Source source) {
       return Refuse("42712",
                     fmt::format("table name \"{}\" specified more than once", source.name));
     }
-    COT_TRY(RoutineBinder(*this).CheckStorable("a FROM with two tables of one name", 12));
   }
   const int number = static_cast<int>(level_->sources.size());
   for (VisibleColumn& column : source.columns) {
@@ -235,7 +232,6 @@ FromItemPtr Binder::AddTable(const TablePtr& table, std::string name) {
     source.columns.push_back(
         {.name = std::string(called), .value = ColumnSlot(source.places.first + i, column)});
   }
-  ++reads_[table->oid()];
   auto item = std::make_unique<FromItem>();
   item->source = static_cast<int>(level_->sources.size());
   level_->sources.push_back(std::move(source));
@@ -257,9 +253,8 @@ SqlResult<FromItemPtr> Binder::BindTable(const PgQuery__RangeVar& name) {
   }
   if (table->kind() == 'c')
     return Refuse("42809", fmt::format("\"{}\" is a composite type", table->name()), name.location);
-  const bool as_version_10 =
-      table->oid() < kFirstUserOid && !is_transition && view_schema_ != kInformationSchema &&
-      (!common_types_ || !session_.database.host.has_feature(Feature::kSqlMoreBuiltins));
+  const bool as_version_10 = table->oid() < kFirstUserOid && !is_transition &&
+                             view_schema_ != kInformationSchema && !common_types_;
   if (table->kind() == 'v') {
     const char* const called = name.alias != nullptr ? name.alias->aliasname : name.relname;
     COT_ASSIGN(Query view, BindView(*table, level_->LockingOf(called)));
@@ -448,7 +443,6 @@ SqlResult<FromItemPtr> Binder::BindJoin(const PgQuery__JoinExpr& join) {
   const std::size_t merged = names.size();
   if (!names.empty()) COT_TRY(BindUsing(std::move(names), begin, middle, right_join, item.get()));
   if (join.join_using_alias != nullptr) {
-    COT_TRY(RoutineBinder(*this).CheckStorable("JOIN ... USING (...) AS"));
     const auto columns = std::span(level_->visible).subspan(begin, merged);
     COT_TRY(Enter({.name = join.join_using_alias->aliasname,
                    .columns = {columns.begin(), columns.end()},

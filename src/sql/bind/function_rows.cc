@@ -154,7 +154,6 @@ class FunctionRowsBinder {
   }
 
   SqlResult<RowShapePtr> ShapeOfDefinitions(Nodes definitions) {
-    COT_TRY(RoutineBinder(binder_).CheckStorable("a column definition list"));
     if (definitions.size() > kColumnsMax) {
       return Refuse(
           "54011", fmt::format("column definition lists can have at most {} entries", kColumnsMax));

@@ -41,7 +41,6 @@ void Binder::AddNeeds(const Binder& other) {
   has_effects_ = has_effects_ || other.has_effects_;
   calls_redis_ = calls_redis_ || other.calls_redis_;
   for (const auto& [table, needed] : other.uses_) uses_[table] |= needed;
-  for (const auto& [table, times] : other.reads_) reads_[table] += times;
 }
 
 SqlResult<ExprPtr> Binder::BindExpression(const Node* expression) {
@@ -91,7 +90,6 @@ SqlResult<ExprPtr> Binder::BindFieldCall(ExprPtr row, std::string_view name, int
   const FunctionPtr user = (*chosen)->user;
   if (user != nullptr ? KindOf(*user) != RoutineKind::kFunction : (*chosen)->built_in == nullptr)
     return ExprPtr();
-  COT_TRY(routines.CheckStorable("a function in the place of a field"));
   COT_ASSIGN(std::optional<RoutineBinder::Resolved> resolved, routines.Resolve(&written));
   COT_ASSIGN(ExprPtr out, resolved ? routines.Call(std::move(*resolved))
                                    : BindFunction(name, std::move(written.values), location));

@@ -73,7 +73,6 @@ SqlResult<Query> WriteBinder::BindInsert(const PgQuery__InsertStmt& insert) {
   node_.insert = plan;
   COT_TRY(OpenTarget(*insert.relation, TriggerEvent::kInsert, privilege::kInsert));
   COT_ASSIGN(logical::Query source, BindSource(insert, plan.get()));
-  plan->gather = binder_.reads_.contains(target_.base()->oid());
   COT_ASSIGN(plan->defaults, target_.Defaults(plan->columns));
   if (InsertsPlainValues(insert) && source.root->kind == logical::Kind::kValues &&
       source.root->rows.size() == 1) {

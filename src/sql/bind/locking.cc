@@ -153,8 +153,6 @@ SqlStatus Binder::AddLocked(FromItem& item, bool nullable, std::set<std::string_
     out->locks.push_back(LockTargetOf(source, clauses, *session_.catalog));
     item.key_place = out->locks.back().key_place;
   } else {
-    COT_TRY(
-        RoutineBinder(*this).CheckStorable("locking the rows of a view or subquery", /*since=*/12));
     out->locks.insert(out->locks.end(), item.locks.begin(), item.locks.end());
   }
   return SecureLocked(&item);

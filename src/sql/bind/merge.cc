@@ -32,9 +32,6 @@ SqlStatus CheckWhenClauses(Nodes clauses) {
 SqlResult<Query> Binder::BindMerge(const PgQuery__MergeStmt& merge, QueryLevel* outer) {
   if (merge.with_clause != nullptr && merge.with_clause->recursive != 0)
     return Refuse("42601", "WITH RECURSIVE is not supported for MERGE statement");
-  // It changes rows while it still reads its source.
-  if (!session_.database.host.has_feature(Feature::kWriteSequences))
-    return Refuse("0A000", "MERGE needs format version 11");
   return BindWith(merge.with_clause, outer,
                   [&] { return WriteBinder(*this, outer).BindMerge(merge); });
 }

@@ -150,7 +150,6 @@ SqlResult<SourceName> Binder::QualifierWithSchema(Nodes words, int location) {
                   location);
   }
   if (meant != nearest || IsAmbiguousSource(level_, bare)) {
-    COT_TRY(RoutineBinder(*this).CheckStorable("telling two tables apart by their schemas", 12));
     names.Record("q", name, exact.relation);
   }
   return exact;

@@ -116,9 +116,6 @@ SqlResult<ExprPtr> Binder::Operate(std::string_view sign, ExprPtr left, ExprPtr 
   const Oid left_type = left == nullptr ? 0 : TypeOf(*left);
   auto call = FindOperator(sign, left_type, TypeOf(*right), location);
   if (!call) return std::unexpected(At(std::move(call.error()), location));
-  if (call->function->since > kSinceBase)
-    COT_TRY(RoutineBinder(*this).CheckStorable(sign, call->function->since));
-  COT_TRY(CheckTypeVersion(call->result));
   Exprs arguments;
   if (left != nullptr) arguments.push_back(std::move(left));
   arguments.push_back(std::move(right));
@@ -158,7 +155,6 @@ SqlResult<ExprPtr> Binder::BindOperator(const PgQuery__AExpr& e) {
     COT_ASSIGN(left, Bind(e.lexpr));
   }
   if (ComparesRowWithQuery(e) && left->arguments.size() > 1) {
-    COT_TRY(RoutineBinder(*this).CheckStorable("comparing a row with a subquery"));
     COT_ASSIGN(const ExprPtr row, BindAssignedRow(*e.rexpr->sub_link, left->arguments.size()));
     // With all operands shared here, CompareRows needs no Let of its own.
     Let let;

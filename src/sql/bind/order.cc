@@ -192,11 +192,8 @@ SqlResult<ExprPtr> Binder::BindCount(const Node* node, std::string_view clause,
 SqlStatus Binder::BindLimit(const PgQuery__SelectStmt& select, Ordering* order,
                             std::set<Place>* captures) {
   COT_ASSIGN(order->count, BindCount(select.limit_count, "LIMIT", captures));
-  if (HasTies(select)) {
-    COT_TRY(RoutineBinder(*this).CheckStorable("WITH TIES"));
-    if (order->count == nullptr)
-      return Refuse("2201W", "row count cannot be null in FETCH FIRST ... WITH TIES clause");
-  }
+  if (HasTies(select) && order->count == nullptr)
+    return Refuse("2201W", "row count cannot be null in FETCH FIRST ... WITH TIES clause");
   COT_ASSIGN(order->offset, BindCount(select.limit_offset, "OFFSET", captures));
   return {};
 }

@@ -162,7 +162,6 @@ SqlStatus OrderedSetBinder::CheckDirectArguments(int depth) const {
 }
 
 SqlResult<ExprPtr> OrderedSetBinder::Bind(std::vector<std::set<Place>> captures) {
-  COT_TRY(RoutineBinder(binder_).CheckStorable("WITHIN GROUP"));
   COT_TRY(BindArguments());
   COT_TRY(name_ == "mode"           ? BindMode()
           : NeedsWithinGroup(name_) ? BindPercentile()

@@ -153,16 +153,6 @@ SqlError ResultMismatch(Oid result, std::string detail) {
           .detail = std::move(detail)};
 }
 
-SqlStatus RoutineBinder::CheckStorable(std::string_view what, Since since) const {
-  const SessionState& session = binder_.session_;
-  const bool records = session.scoped_names != nullptr && session.scoped_names->bound() == nullptr;
-  const Feature needed = since > kSinceDefault ? Feature::kFixedSnapshots : Feature::kSqlRoutines;
-  if (!records || session.database.host.has_feature(needed)) return {};
-  return Refuse("0A000", fmt::format("{} is not supported in a definition before all nodes are "
-                                     "upgraded",
-                                     what));
-}
-
 bool RoutineBinder::IsPlain(const PgQuery__FuncCall& call) const {
   const Nodes arguments = COT_NODES(&call, args);
   const auto is_named = [](const Node* node) {
@@ -209,7 +199,6 @@ SqlResult<RoutineBinder::Written> RoutineBinder::BindArguments(const PgQuery__Fu
     COT_ASSIGN(out.values.emplace_back(), binder_.Bind(node));
   }
   for (const ExprPtr& value : out.values) out.signature.types.push_back(binder_.TypeOf(*value));
-  if (!names.empty() || call.func_variadic) COT_TRY(CheckStorable("a named or VARIADIC argument"));
   return out;
 }
 
@@ -240,7 +229,7 @@ SqlResult<std::optional<RoutineBinder::Resolved>> RoutineBinder::Resolve(Written
     COT_TRY(ArrangeBuiltIn(overload, written));
     return std::nullopt;
   }
-  NoteUse(call.name, *overload.user, written->location);
+  names.Record("f", call.name, overload.user->oid());
   COT_ASSIGN(Resolved out, Arrange(overload, std::move(written->values), written->location));
   return out;
 }
@@ -400,10 +389,6 @@ SqlResult<ExprPtr> RoutineBinder::Call(Resolved resolved, bool inlines) {
     if (constructor == nullptr) return Refuse("XX001", "the catalog has an unknown constructor");
     return CallBuiltIn(*constructor, std::move(resolved));
   }
-  const bool in_query =
-      level != nullptr && (level->outer != nullptr || (level->clause != "DEFAULT expressions" &&
-                                                       level->clause != "this expression"));
-  if (!in_query) COT_TRY(CheckStorable("a call of a user-defined function"));
   if (inlines) {
     COT_ASSIGN(ExprPtr body,
                RoutineInliner(binder_).AsExpression(resolved.call, resolved.arguments));

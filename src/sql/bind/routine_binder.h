@@ -61,13 +61,6 @@ class RoutineBinder {
   /// The default of a parameter of this type, which may be polymorphic. Errors: 42804, 0A000.
   SqlResult<ExprPtr> BindParameterDefault(const Node* expression, Oid type);
 
-  /// A definition that is being stored records that `name`, at `location`, means the function or
-  /// the operator.
-  void NoteUse(const std::vector<std::string>& name, const catalog::Function& function,
-               int location) const;
-  /// Error: 0A000, a definition is being stored with `what`, which not all nodes can bind yet.
-  SqlStatus CheckStorable(std::string_view what, Since since = kSinceDefault) const;
-
  private:
   SqlResult<Resolved> Arrange(const Overload& overload, Exprs values, int location);
   /// Of a function that has an entry in the catalog, but no body.

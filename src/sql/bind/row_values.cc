@@ -87,9 +87,6 @@ SqlResult<ExprPtr> Binder::SelectField(ExprPtr record, std::string_view name, in
       if (NameOfRecordField(*base, i) == name) return base->arguments[i];
     }
   } else if (const RowShapePtr shape = FieldsOf(base->type, base->modifier)) {
-    // The modifiers of built-in functions' records are lower.
-    if (base->modifier > static_cast<std::int32_t>(kLastEnum))
-      COT_TRY(RoutineBinder(*this).CheckStorable("a field of a subquery's record"));
     if (const int position = shape->Find(name); position >= 0)
       return FieldAt(base, *shape, position);
   }
@@ -145,7 +142,6 @@ bool RowBinder::IsStar(const Node& node) {
 SqlStatus RowBinder::ExpandStarNode(const Node& node, std::vector<Binder::Target>* out) {
   if (node.node_case == COT_NODE(COLUMN_REF))
     return binder_.ExpandStarOrVariable(*node.column_ref, out);
-  COT_TRY(RoutineBinder(binder_).CheckStorable("(value).*"));
   const Nodes steps = COT_NODES(node.a_indirection, indirection);
   COT_ASSIGN(ExprPtr value, binder_.Bind(node.a_indirection->arg));
   COT_ASSIGN(value,
@@ -199,10 +195,7 @@ ExprPtr RowBinder::WholeRow(const Source& source, std::vector<ExprPtr> columns) 
   const Oid declared = source.row_type != 0 || source.table == nullptr
                            ? source.row_type
                            : source.table->stored.row_type();
-  // Nodes of version 10 do not know row types as the types of columns.
-  const bool named =
-      declared != 0 && binder_.session_.database.host.has_feature(Feature::kSqlDomains);
-  const RowShapePtr shape = named ? binder_.context_->names->ShapeOf(declared) : nullptr;
+  const RowShapePtr shape = declared != 0 ? binder_.context_->names->ShapeOf(declared) : nullptr;
   const auto has_type = [](const ExprPtr& value, const Field& field) {
     return PlainType(value->type) == PlainType(field.type);
   };
@@ -290,9 +283,7 @@ SqlResult<ExprPtr> RowBinder::CoerceFields(const Expr& row, const RowShape& shap
   };
   auto out = std::make_shared<Expr>(row);
   const CatalogNames& names = *binder_.context_->names;
-  if (names.bound() != nullptr &&
-      binder_.session_.database.host.has_feature(Feature::kSqlBoundFields))
-    MoveToPresentFields(names, to.type, &out->arguments);
+  if (names.bound() != nullptr) MoveToPresentFields(names, to.type, &out->arguments);
   for (std::size_t i = 0; i < shape.fields().size(); ++i) {
     if (i == out->arguments.size()) return refuse("Input has too few columns.");
     const Field& field = shape.fields()[i];

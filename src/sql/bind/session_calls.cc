@@ -70,13 +70,8 @@ SqlResult<ExprPtr> Binder::BindSessionFunction(std::string_view name, Exprs* arg
     if (found == nullptr || exact) found = one;
   }
   if (found == nullptr) return ExprPtr();
-  if (name == "inet_client_addr" &&
-      (!common_types_ || !session_.database.host.has_feature(Feature::kSqlMoreBuiltins))) {
+  if (name == "inet_client_addr" && !common_types_) {
     found = &Hooks<BindHooks>().client_address_as_text();
-  }
-  if (SqlStatus storable = RoutineBinder(*this).CheckStorable(name, found->since);
-      !storable && found->since > kSinceBase) {
-    return std::unexpected(std::move(storable.error()));
   }
   for (std::size_t i = 0; i < arguments->size(); ++i) {
     ExprPtr& argument = (*arguments)[i];

@@ -102,8 +102,6 @@ SqlResult<ExprPtr> Binder::BindSubquery(const PgQuery__SubLink& link) {
     return Refuse("0A000", fmt::format("there are no arrays of type {}", FormatType(type, -1)),
                   link.location);
   }
-  if (out->joined || whole == type_oid::kRecordArray)
-    COT_TRY(RoutineBinder(*this).CheckStorable("a subquery of arrays or rows"));
   out->subquery = Expr::Subquery::kArray;
   out->type = whole;
   out->compared = type;
@@ -149,8 +147,6 @@ SqlResult<ExprPtr> Binder::CompareWithRows(const PgQuery__SubLink& link, ExprPtr
     return Refuse("0A000", fmt::format("operator {} is not supported for rows of a subquery", sign),
                   link.location);
   }
-  if (comparison > &kSigns[1])
-    COT_TRY(RoutineBinder(*this).CheckStorable("ordering a row against a subquery"));
   const ScopedAssign implied(operator_name_, operator_name_.size() > 1 ? operator_name_ : Nodes());
   const UserOperatorBinder users(*this, *comparison, link.location);
   COT_TRY(

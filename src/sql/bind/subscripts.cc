@@ -60,7 +60,6 @@ SqlResult<ExprPtr> SubscriptBinder::BindSteps(ExprPtr value, Nodes steps) {
     const int location = value->location;
     if (IsSubscript(steps.front())) {
       COT_ASSIGN(value, BindSubscripts(std::move(value), TakeSubscripts(&steps)));
-      if (!steps.empty()) COT_TRY(RoutineBinder(binder_).CheckStorable("a field of an element"));
       continue;
     }
     if (steps.front()->node_case == COT_NODE(A_STAR))
@@ -104,7 +103,6 @@ SqlResult<ExprPtr> SubscriptBinder::BindSubscripts(ExprPtr value, Nodes subscrip
 
 SqlResult<bool> SubscriptBinder::BindJsonbPath(Nodes subscripts, std::vector<ExprPtr>* out) {
   if (HasSlice(subscripts)) return Refuse("42804", "jsonb subscript does not support slices");
-  COT_TRY(RoutineBinder(binder_).CheckStorable("a subscript of jsonb"));
   bool begins_with_index = false;
   for (const Node* const subscript : subscripts) {
     COT_ASSIGN(ExprPtr key, binder_.Bind(subscript->a_indices->uidx));
@@ -137,7 +135,6 @@ SqlStatus SubscriptBinder::BindBounds(Nodes subscripts, std::vector<ExprPtr>* ou
                               subscripts.size(), kDimensionsMax));
   }
   const bool slice = HasSlice(subscripts);
-  if (slice) COT_TRY(RoutineBinder(binder_).CheckStorable("a slice of an array"));
   for (const Node* const node : subscripts) {
     const PgQuery__AIndices& subscript = *node->a_indices;
     if (subscript.is_slice) {

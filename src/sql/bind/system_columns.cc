@@ -105,7 +105,6 @@ ExprPtr SystemColumnBinder::TidOf(Source* source) {
 
 SqlResult<ExprPtr> SystemColumnBinder::ColumnOf(Source* source, std::string_view name) {
   if (name == "xmin" && !source->nullable && FollowsCatalogVersion(*source->table)) {
-    COT_TRY(RoutineBinder(binder_).CheckStorable(name));
     return CallOfRowIdentity(Hooks<BindHooks>().catalog_version(), {});
   }
   const bool inserted = source->xmax != nullptr;
@@ -118,7 +117,6 @@ SqlResult<ExprPtr> SystemColumnBinder::ColumnOf(Source* source, std::string_view
                                 name == "cmin" || name == "cmax" ? "" : " here");
     return std::unexpected(std::move(error));
   }
-  COT_TRY(RoutineBinder(binder_).CheckStorable(name));
   if (name == "xmax") return source->xmax;
   // A ctid reveals the primary key, which may be another in each child. As in PostgreSQL, it and
   // xmin need SELECT on the whole table.
@@ -129,8 +127,6 @@ SqlResult<ExprPtr> SystemColumnBinder::ColumnOf(Source* source, std::string_view
       binder_.uses_[source->relation].Of(source->role).AddColumn(privilege::kSelect, i);
   }
   if (name == "ctid") return TidOf(source);
-  if (!binder_.session_.database.host.has_feature(Feature::kSqlRowVersions))
-    return Refuse("0A000", "system column \"xmin\" is not supported until all nodes are upgraded");
   binder_.uses_row_versions_ = true;
   COT_TRY(RefuseVersionsAsIds());
   COT_TRY(WarnOfFirstRowVersion(binder_.session_));
@@ -192,7 +188,6 @@ SqlResult<FromItemPtr> SystemColumnBinder::BindSample(const PgQuery__RangeTableS
         fmt::format("tablesample method {} requires 1 argument, not {}", method, sample.n_args),
         sample.location);
   }
-  COT_TRY(RoutineBinder(binder_).CheckStorable("TABLESAMPLE"));
   const ScopedAssign hidden(level.hidden, true);
   const auto argument = [this](const Node* node, Oid type) -> SqlResult<ExprPtr> {
     COT_ASSIGN(ExprPtr value, binder_.Bind(node));

@@ -103,7 +103,7 @@ SqlResult<FunctionPtr> UserOperatorBinder::Choose(Oid left, Oid right) const {
 }
 
 void UserOperatorBinder::NoteUse(const catalog::Function& chosen) const {
-  RoutineBinder(binder_).NoteUse(name_, chosen, location_);
+  names_.Record("f", name_, chosen.oid());
   binder_.calls_routines_ = binder_.calls_routines_ || chosen.extension() == 0;
   if (!names_.rules.restores_dump || name_.size() > 1 || chosen.extension() != 0) return;
   SqlError warning{.state = "01000"};

@@ -386,8 +386,6 @@ SqlResult<WindowFrame> Binder::BindFrame(const PgQuery__WindowDef& definition,
   if ((options & kExcludeCurrentRow) != 0) out.exclusion = WindowFrame::Exclusion::kCurrentRow;
   if ((options & kExcludeGroup) != 0) out.exclusion = WindowFrame::Exclusion::kGroup;
   if ((options & kExcludeTies) != 0) out.exclusion = WindowFrame::Exclusion::kTies;
-  if (out.exclusion != WindowFrame::Exclusion::kNone)
-    COT_TRY(RoutineBinder(*this).CheckStorable("EXCLUDE in a window frame"));
   if ((options & kRows) != 0) out.unit = WindowFrame::Unit::kRows;
   if ((options & kGroups) != 0) out.unit = WindowFrame::Unit::kGroups;
   if (out.unit == WindowFrame::Unit::kGroups && set.order.empty())

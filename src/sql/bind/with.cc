@@ -184,16 +184,6 @@ SqlResult<Query> Binder::BindWith(const PgQuery__WithClause* with, QueryLevel* o
   COT_TRY(BindWithQueries(*with, outer, &scope, plan.get(), &captures));
   keeps_unknown_ = keeps_unknown;
   COT_ASSIGN(Query out, inner());
-  for (const SharedName& shared : scope.names) {
-    // All parts of a statement see what was there before it [PG15 §7.8.4]. Older nodes cannot hide
-    // the writes of a large transaction from it.
-    if (shared.changes == 0 || reads_[shared.changes] <= 1) continue;
-    if (session_.database.host.has_feature(Feature::kWriteSequences)) break;
-    return Refuse("0A000",
-                  fmt::format("WITH query \"{}\" changes a table that the statement names "
-                              "twice, which is not supported before all nodes are upgraded",
-                              shared.name));
-  }
   out.captures.merge(captures);
   plan->inputs[0] = std::move(out.root);
   out.root = Make(std::move(*plan));

@@ -114,7 +114,6 @@ SqlResult<WriteTarget::Instance> WriteTarget::Instantiate() {
     const ScopedAssign current(binder.level_, &level);
     binder.AddTable(base(), last().name->relname);
   }
-  if (--binder.reads_[base()->oid()] == 0) binder.reads_.erase(base()->oid());
   Instance out{.source = std::move(level.sources.back())};
   Source& source = out.source;
   binder.AddForms(&source);
@@ -295,7 +294,6 @@ SqlResult<PolicyConditions> WriteTarget::Policies(const Instance& row, Privilege
 
 void WriteTarget::Close() {
   for (const Layer& below : lower_) binder_.AddNeeds(*below.binder);
-  ++binder_.reads_[base()->oid()];
 }
 
 std::optional<std::vector<bool>> UpdatableColumns(SessionState& session, const TablePtr& relation,

@@ -8,6 +8,6 @@ coterie_library(coterie_sql_define
           routines/truncate_triggers.cc security/access_changes.cc security/authorization.cc security/definition_guard.cc
           security/grant_clause.cc security/grants.cc security/ownership.cc security/policies.cc security/security.cc
           tables/alter_columns.cc tables/alter_constraints.cc tables/alter_storage.cc tables/alter_types.cc tables/create_table.cc
-          tables/inheritance.cc tables/partition_keys.cc tables/partitions.cc tables/span_lock.cc tables/table_drafts.cc
+          tables/inheritance.cc tables/partition_keys.cc tables/partitions.cc tables/writer_locks.cc tables/table_drafts.cc
           tables/table_placement.cc tables/table_statements.cc tables/widening.cc definition_locks.cc extended_statistics.cc publications.cc
   DEPS coterie_sql_plpgsql coterie_sql_print coterie_sql_views)

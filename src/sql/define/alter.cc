@@ -44,41 +44,37 @@ struct AlterForm {
   /// PostgreSQL does the commands of one ALTER TABLE in passes, however they are ordered.
   int pass;
   SqlStatus (*run)(const AlterCommand&);  ///< null: `start`, or it is not supported
-  bool is_new = true;                     ///< it needs format version 11
   Definer::Done (*start)(const AlterCommand*) = nullptr;
 };
 constexpr int kDropPass = 0, kKeyPass = 4, kAddPass = 5, kLastPass = 6;
 constexpr AlterForm kAlterForms[] = {
-    {COT_ALTER(DropColumn), "DROP COLUMN", "r", kDropPass, AlterDropColumn, false},
-    {COT_ALTER(DropConstraint), "DROP CONSTRAINT", "r", kDropPass, AlterDropConstraint, false},
-    {COT_ALTER(DropNotNull), "ALTER COLUMN ... DROP NOT NULL", "r", kDropPass, AlterDropNotNull,
-     false},
+    {COT_ALTER(DropColumn), "DROP COLUMN", "r", kDropPass, AlterDropColumn},
+    {COT_ALTER(DropConstraint), "DROP CONSTRAINT", "r", kDropPass, AlterDropConstraint},
+    {COT_ALTER(DropNotNull), "ALTER COLUMN ... DROP NOT NULL", "r", kDropPass, AlterDropNotNull},
     {COT_ALTER(DropIdentity), "ALTER COLUMN ... DROP IDENTITY", "r", kDropPass,
-     AlterAddOrDropIdentity, false},
+     AlterAddOrDropIdentity},
     {COT_ALTER(DropExpression), "ALTER COLUMN ... DROP EXPRESSION", "r", kDropPass,
      AlterDropExpression},
     {COT_ALTER(DropOids), "SET WITHOUT OIDS", "r", kDropPass, AlterWithoutOids},
-    {COT_ALTER(AlterColumnType), "ALTER COLUMN ... SET DATA TYPE", "r", 1, AlterColumnType, false},
-    {COT_ALTER(AddColumn), "ADD COLUMN", "r", 2, AlterAddColumn, false},
-    {COT_ALTER(SetNotNull), "ALTER COLUMN ... SET NOT NULL", "r", 3, AlterSetNotNull, false},
-    {COT_ALTER(AddConstraint), "ADD CONSTRAINT", "r", kAddPass, AlterAddConstraint, false},
-    {COT_ALTER(ColumnDefault), "ALTER COLUMN ... SET DEFAULT", "rv", kAddPass, AlterDefault, false},
-    {COT_ALTER(AddIdentity), "ALTER COLUMN ... ADD IDENTITY", "r", kAddPass, AlterAddOrDropIdentity,
-     false},
-    {COT_ALTER(SetIdentity), "ALTER COLUMN ... SET", "r", kLastPass, nullptr, true,
-     AlterSetIdentity},
-    {COT_ALTER(ValidateConstraint), "VALIDATE CONSTRAINT", "r", kLastPass, AlterValidateConstraint,
-     false},
+    {COT_ALTER(AlterColumnType), "ALTER COLUMN ... SET DATA TYPE", "r", 1, AlterColumnType},
+    {COT_ALTER(AddColumn), "ADD COLUMN", "r", 2, AlterAddColumn},
+    {COT_ALTER(SetNotNull), "ALTER COLUMN ... SET NOT NULL", "r", 3, AlterSetNotNull},
+    {COT_ALTER(AddConstraint), "ADD CONSTRAINT", "r", kAddPass, AlterAddConstraint},
+    {COT_ALTER(ColumnDefault), "ALTER COLUMN ... SET DEFAULT", "rv", kAddPass, AlterDefault},
+    {COT_ALTER(AddIdentity), "ALTER COLUMN ... ADD IDENTITY", "r", kAddPass,
+     AlterAddOrDropIdentity},
+    {COT_ALTER(SetIdentity), "ALTER COLUMN ... SET", "r", kLastPass, nullptr, AlterSetIdentity},
+    {COT_ALTER(ValidateConstraint), "VALIDATE CONSTRAINT", "r", kLastPass, AlterValidateConstraint},
     {COT_ALTER(AlterConstraint), "ALTER CONSTRAINT", "r", kLastPass, AlterDeferral},
     {COT_ALTER(SetStatistics), "ALTER COLUMN ... SET STATISTICS", "rm", kLastPass,
-     AlterColumnStorage, false},
+     AlterColumnStorage},
     {COT_ALTER(SetStorage), "ALTER COLUMN ... SET STORAGE", "rm", kLastPass, AlterColumnStorage},
     {COT_ALTER(SetCompression), "ALTER COLUMN ... SET COMPRESSION", "rm", kLastPass,
      AlterColumnStorage},
     {COT_ALTER(SetOptions), "ALTER COLUMN ... SET", "rm", kLastPass, AlterColumnStorage},
     {COT_ALTER(ResetOptions), "ALTER COLUMN ... RESET", "rm", kLastPass, AlterColumnStorage},
-    {COT_ALTER(SetRelOptions), "SET", "rvm", kLastPass, AlterRelationOptions, false},
-    {COT_ALTER(ResetRelOptions), "RESET", "rvm", kLastPass, AlterRelationOptions, false},
+    {COT_ALTER(SetRelOptions), "SET", "rvm", kLastPass, AlterRelationOptions},
+    {COT_ALTER(ResetRelOptions), "RESET", "rvm", kLastPass, AlterRelationOptions},
     {COT_ALTER(SetLogged), "SET LOGGED", "rS", kLastPass, AlterPersistence},
     {COT_ALTER(SetUnLogged), "SET UNLOGGED", "rS", kLastPass, AlterPersistence},
     {COT_ALTER(ReplicaIdentity), "REPLICA IDENTITY", "rm", kLastPass, AlterReplicaIdentity},
@@ -90,19 +86,15 @@ constexpr AlterForm kAlterForms[] = {
     {COT_ALTER(DropInherit), "NO INHERIT", "r", kLastPass, AlterInherit},
     {COT_ALTER(AddOf), "OF", "r", kLastPass, AlterOfType},
     {COT_ALTER(DropOf), "NOT OF", "r", kLastPass, AlterOfType},
-    {COT_ALTER(AttachPartition), "ATTACH PARTITION", "r", kLastPass, nullptr, true,
-     AlterAttachPartition},
+    {COT_ALTER(AttachPartition), "ATTACH PARTITION", "r", kLastPass, nullptr, AlterAttachPartition},
     {COT_ALTER(DetachPartition), "DETACH PARTITION", "r", kLastPass, AlterDetachPartition},
     {COT_ALTER(DetachPartitionFinalize), "DETACH PARTITION ... FINALIZE", "r", kLastPass,
      AlterDetachPartition},
-    // These test the format version themselves.
-    {COT_ALTER(ChangeOwner), "OWNER TO", "rvSm", kLastPass, AlterTableOwner, false},
-    {COT_ALTER(EnableRowSecurity), "ENABLE ROW SECURITY", "r", kLastPass, AlterRowSecurity, false},
-    {COT_ALTER(DisableRowSecurity), "DISABLE ROW SECURITY", "r", kLastPass, AlterRowSecurity,
-     false},
-    {COT_ALTER(ForceRowSecurity), "FORCE ROW SECURITY", "r", kLastPass, AlterRowSecurity, false},
-    {COT_ALTER(NoForceRowSecurity), "NO FORCE ROW SECURITY", "r", kLastPass, AlterRowSecurity,
-     false},
+    {COT_ALTER(ChangeOwner), "OWNER TO", "rvSm", kLastPass, AlterTableOwner},
+    {COT_ALTER(EnableRowSecurity), "ENABLE ROW SECURITY", "r", kLastPass, AlterRowSecurity},
+    {COT_ALTER(DisableRowSecurity), "DISABLE ROW SECURITY", "r", kLastPass, AlterRowSecurity},
+    {COT_ALTER(ForceRowSecurity), "FORCE ROW SECURITY", "r", kLastPass, AlterRowSecurity},
+    {COT_ALTER(NoForceRowSecurity), "NO FORCE ROW SECURITY", "r", kLastPass, AlterRowSecurity},
     {COT_ALTER(EnableTrig), "ENABLE TRIGGER", "r", kLastPass, AlterTriggerState},
     {COT_ALTER(EnableAlwaysTrig), "ENABLE ALWAYS TRIGGER", "r", kLastPass, AlterTriggerState},
     {COT_ALTER(EnableReplicaTrig), "ENABLE REPLICA TRIGGER", "r", kLastPass, AlterTriggerState},
@@ -128,8 +120,7 @@ int PassOf(const AlterForm& form, const PgQuery__AlterTableCmd& c) {
   return is_key ? kKeyPass : kAddPass;
 }
 
-SqlResult<const AlterForm*> FindAlterForm(const Definer& definer, const PgQuery__AlterTableCmd& c,
-                                          const Table& table) {
+SqlResult<const AlterForm*> FindAlterForm(const PgQuery__AlterTableCmd& c, const Table& table) {
   const auto* const form = std::ranges::find(kAlterForms, c.subtype, &AlterForm::type);
   if (form == std::end(kAlterForms))
     return Refuse("0A000", "this form of ALTER TABLE is not supported");
@@ -140,7 +131,6 @@ SqlResult<const AlterForm*> FindAlterForm(const Definer& definer, const PgQuery_
   const std::string words = fmt::format("ALTER TABLE ... {}", form->words);
   if (form->run == nullptr && form->start == nullptr)
     return Refuse("0A000", words + " is not supported");
-  if (form->is_new) COT_TRY(definer.CheckNewTableForms(words));
   return form;
 }
 
@@ -175,7 +165,7 @@ Task<SqlStatus> Definer::AlterTable(const PgQuery__AlterTableStmt* s) {
   bool cascade = false, changes_types = false;
   for (const Node* node : COT_NODES(s, cmds)) {
     const PgQuery__AlterTableCmd* const c = node->alter_table_cmd;
-    COT_CO_ASSIGN(const AlterForm* const form, FindAlterForm(*this, *c, **found));
+    COT_CO_ASSIGN(const AlterForm* const form, FindAlterForm(*c, **found));
     by_pass.emplace(PassOf(*form, *c), std::pair(form, c));
     cascade = cascade || c->behavior == PG_QUERY__DROP_BEHAVIOR__DROP_CASCADE;
     changes_types = changes_types || c->subtype == COT_ALTER(AlterColumnType);

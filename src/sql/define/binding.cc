@@ -34,13 +34,6 @@ bool HasWholeRow(const Expr& e) {
 
 namespace {
 
-/// Earlier versions cannot restore a single table whose definitions have such a literal bound.
-bool IsLiteralOfVersion12(const catalog::Bindings::Literal& literal) {
-  using namespace type_oid;
-  constexpr Oid kEarlier[] = {kRegclass, kRegtype, kRegconfig, kRegdictionary};
-  return std::ranges::count(kEarlier, literal.type()) == 0;
-}
-
 SqlStatus CheckIndexEntry(const Definer& definer, const Table& table,
                           const TableRules::Entry& entry) {
   for (const ExprPtr& part : entry.parts) {
@@ -76,8 +69,8 @@ SqlStatus CheckGenerated(const Table& table, const catalog::Column& column, cons
 
 }  // namespace
 
-SqlResult<std::optional<catalog::Bindings>> Definer::Record(
-    const Relation& owner, std::string_view text, const std::function<SqlStatus(Binder&)>& bind) {
+SqlResult<catalog::Bindings> Definer::Record(const Relation& owner, std::string_view text,
+                                             const std::function<SqlStatus(Binder&)>& bind) {
   catalog::Bindings out;
   {
     const BindingScope scope = BindingScope::Recording(session_, &out);
@@ -97,16 +90,8 @@ SqlResult<std::optional<catalog::Bindings>> Definer::Record(
                                ? "a view that names a temporary object must be created with TEMP"
                                : "a permanent table cannot depend on a temporary relation");
   }
-  if (!session_.database.host.has_feature(Feature::kSqlBoundFields)) {
-    auto& literals = *out.mutable_literals();
-    literals.erase(std::remove_if(literals.begin(), literals.end(), IsLiteralOfVersion12),
-                   literals.end());
-  }
-  // A node of version 9 would change the text and keep these.
-  if (!session_.database.host.knows_bindings()) return std::nullopt;
-  out.set_exact_text_rules(session_.database.host.has_feature(Feature::kSqlTextRules));
-  if (text.contains("COLLATE") && session_.database.host.has_feature(Feature::kSqlCollations))
-    out.set_collates(true);
+  out.set_exact_text_rules(true);
+  out.set_collates(text.contains("COLLATE"));
   if (text.contains('\'')) {
     out.set_time_zone(session_.settings.Get("TimeZone"));
     out.set_date_style(session_.settings.Get("DateStyle"));
@@ -120,8 +105,7 @@ SqlStatus Definer::BindExpressions(const Table* old, Relation* table) {
   const auto now = std::make_shared<const Table>(*table);
   const auto keep = [&](auto* definition, std::string_view text,
                         const std::function<SqlStatus(Binder&)>& bind) -> SqlStatus {
-    COT_ASSIGN(std::optional<catalog::Bindings> bound, Record(*table, text, bind));
-    if (bound) *definition->mutable_bindings() = std::move(*bound);
+    COT_ASSIGN(*definition->mutable_bindings(), Record(*table, text, bind));
     return {};
   };
   for (int i = old == nullptr ? 0 : old->stored.columns_size(); i < table->columns_size(); ++i) {

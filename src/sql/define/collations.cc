@@ -128,7 +128,6 @@ SqlResult<catalog::Collation> CollationOfOptions(const CollationOptions& options
 SqlStatus CreateCollation(Definer& definer, const Node& statement) {
   const PgQuery__DefineStmt& s = *statement.define_stmt;
   definer.SetTag("CREATE COLLATION");
-  COT_TRY(definer.CheckUpgraded(Feature::kSqlCollations, "CREATE COLLATION"));
   COT_TRY(CheckFields(s.base, "kind defnames definition if_not_exists"));
   SessionState& session = definer.session();
   const std::vector<std::string> name = DottedNameOf(COT_NODES(&s, defnames));
@@ -159,7 +158,6 @@ SqlStatus CreateCollation(Definer& definer, const Node& statement) {
 // Each index has the version with which it was built, and only REINDEX changes that.
 SqlStatus RefreshCollationVersion(Definer& definer, const Node& statement) {
   definer.SetTag("ALTER COLLATION");
-  COT_TRY(definer.CheckUpgraded(Feature::kSqlCollations, "ALTER COLLATION"));
   const Nodes name = COT_NODES(statement.alter_collation_stmt, collname);
   COT_ASSIGN(const Oid oid, LookUpCollation(definer.names(), DottedNameOf(name)));
   const ObjectPtr stored = definer.current().FindObject(oid);

@@ -145,7 +145,7 @@ SqlStatus Definer::DefineColumn(const PgQuery__ColumnDef& definition, int at, Re
   // A partition or a typed table has the collation of its parent or type, whatever it says.
   if (definition.coll_clause != nullptr)
     COT_TRY(NewBinder().FindCollation(definition.coll_clause, column.type()));
-  if (*definition.compression != '\0' && has_new_table_forms()) {
+  if (*definition.compression != '\0') {
     COT_ASSIGN(*column.mutable_compression(), CompressionOf(definition.compression));
   }
   const bool serial = SerialType(definition) != 0;
@@ -163,7 +163,6 @@ SqlStatus Definer::DefineColumn(const PgQuery__ColumnDef& definition, int at, Re
 void Definer::DrawFrom(const Relation& sequence, catalog::Column* column) const {
   const std::string name = NameOf(sequence);
   column->set_default_text(fmt::format("nextval({}::regclass)", QuoteLiteral(name)));
-  if (!session_.database.host.knows_bindings()) return;
   catalog::Bindings::Literal& literal = *column->mutable_bindings()->add_literals();
   literal.set_type(type_oid::kRegclass);
   literal.set_text(name);
@@ -218,15 +217,13 @@ SqlStatus Definer::SetDefault(const Node* expression, int at, Relation* table) {
   } else if (literal) {
     text += "::" + NameOf(base, base == type_oid::kInterval ? modifier : -1);
   }
-  COT_ASSIGN(std::optional<catalog::Bindings> bound,
-             Record(*table, text, [&](Binder& binder) -> SqlStatus {
+  COT_ASSIGN(catalog::Bindings bound, Record(*table, text, [&](Binder& binder) -> SqlStatus {
                COT_ASSIGN(const Parsed parsed, ParseExpression(text));
                COT_TRY(binder.BindDefault(parsed.statement, column));
                return {};
              }));
   column.set_default_text(std::move(text));
-  column.clear_bindings();
-  if (bound) *column.mutable_bindings() = std::move(*bound);
+  *column.mutable_bindings() = std::move(bound);
   return {};
 }
 
@@ -249,8 +246,8 @@ SqlStatus Definer::ConstrainColumn(const PgQuery__Constraint& c, int at, Relatio
       COT_ASSIGN(std::string text, StoredTextOf(c.raw_expr, *table, current()));
       column.set_default_text(std::move(text));
       column.set_generated(true);
-      column.set_unicode_case(session_.database.host.knows_bindings());
-      column.set_common_types(session_.database.host.knows_common_types());
+      column.set_unicode_case(true);
+      column.set_common_types(true);
       return {};
     }
     default:

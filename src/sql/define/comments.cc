@@ -80,7 +80,6 @@ SqlStatus Definer::Comment(const PgQuery__CommentStmt& s) {
       if (oid == 0) return Refuse("3F000", fmt::format("schema \"{}\" does not exist", name));
       if (oid < kFirstUserOid && oid != kPublic)
         return Refuse("42501", fmt::format("permission denied for schema {}", name));
-      COT_TRY(CheckUpgraded("COMMENT ON SCHEMA"));
       return store(catalog_->schemas().at(oid));
     }
     case PG_QUERY__OBJECT_TYPE__OBJECT_INDEX:
@@ -91,7 +90,6 @@ SqlStatus Definer::Comment(const PgQuery__CommentStmt& s) {
 }
 
 SqlStatus Definer::CommentOnIndex(const std::vector<std::string>& name, const char* comment) {
-  COT_TRY(CheckUpgraded("COMMENT ON INDEX"));
   COT_TRY(CheckQualifier(names(), name));
   const Oid oid = names().FindRelation(name);
   if (oid == 0) return Refuse("42P01", fmt::format("relation \"{}\" does not exist", name.back()));
@@ -121,7 +119,6 @@ SqlStatus Definer::CommentOnRelation(const PgQuery__CommentStmt& s) {
     return Refuse("42809", fmt::format("\"{}\" is not a {}", table->name(), what->word));
   Relation changed = table->stored;
   if (constraint) {
-    COT_TRY(CheckUpgraded("COMMENT ON CONSTRAINT"));
     COT_TRY(CommentOnConstraint(part, s.comment, &changed));
   } else if (column) {
     const int at = table->ColumnOf(part);

@@ -71,7 +71,6 @@ SqlStatus TypeDefiner::AddAttribute(const PgQuery__ColumnDef& definition, catalo
 
 SqlStatus TypeDefiner::CreateComposite(const PgQuery__CompositeTypeStmt& s) {
   definer_.SetTag("CREATE TYPE");
-  COT_TRY(CheckUpgraded("a composite type"));
   COT_ASSIGN(const Oid schema, definer_.SchemaFor(*s.typevar));
   COT_TRY(definer_.RefuseTakenType(schema, s.typevar->relname));
   COT_ASSIGN(catalog::Relation type, definer_.NewRelation(*s.typevar, "c"));

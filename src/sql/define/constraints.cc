@@ -272,7 +272,7 @@ SqlStatus Definer::AddConstraint(const PgQuery__Constraint& c, const std::string
       COT_ASSIGN(*check.mutable_expression(), StoredTextOf(c.raw_expr, *table, current()));
       check.set_name(c.conname);
       check.set_not_valid(c.skip_validation != 0);
-      check.set_no_inherit(c.is_no_inherit != 0 && has_new_table_forms());
+      check.set_no_inherit(c.is_no_inherit != 0);
       return AddCheck(std::move(check), table, todo);
     }
     case PG_QUERY__CONSTR_TYPE__CONSTR_FOREIGN:
@@ -325,8 +325,6 @@ SqlStatus Definer::AddUnique(const PgQuery__Constraint& c, const std::string& co
   COT_TRY(CheckFields(c.base,
                       "contype conname keys including options indexspace indexname deferrable "
                       "initdeferred nulls_not_distinct"));
-  if (c.nulls_not_distinct) COT_TRY(CheckNewTableForms("NULLS NOT DISTINCT"));
-  if (c.deferrable) COT_TRY(CheckNewTableForms("a deferrable unique constraint"));
   if (*c.indexname != '\0') return AddUniqueUsingIndex(c, table, todo);
   COT_TRY(CheckPlacement(c.indexspace));
   COT_TRY(CheckStorageOptions(COT_NODES(&c, options), 'i'));
@@ -345,7 +343,7 @@ SqlStatus Definer::AddUnique(const PgQuery__Constraint& c, const std::string& co
   MakeConstraint(c, &index);
   index.set_name(c.conname);
   index.set_nulls_not_distinct(c.nulls_not_distinct != 0);
-  SetStoredOptions(*this, COT_NODES(&c, options), index.mutable_options());
+  SetStoredOptions(COT_NODES(&c, options), index.mutable_options());
   if (index.name().empty() && !IsPrimaryKey(index) && IsRedundant(index, *table)) return {};
   COT_TRY(AddIndex(std::move(index), table, todo));
   return {};
@@ -392,8 +390,8 @@ SqlStatus Definer::AddCheck(catalog::Check check, Relation* table, Todo* todo) {
     const std::set<std::string> over = ColumnsIn(check.expression());
     check.set_name(FreeName(*table, over.size() == 1 ? *over.begin() : "", "check"));
   }
-  check.set_unicode_case(session_.database.host.knows_bindings());
-  check.set_common_types(session_.database.host.knows_common_types());
+  check.set_unicode_case(true);
+  check.set_common_types(true);
   COT_ASSIGN(const bool added, AddOrMergeCheck(*this, check, table));
   if (added && todo != nullptr && table->storage() != 0 && !check.not_valid())
     todo->checks.push_back(ViolationOf(check, *table, OnlyNameOf(*table)));
@@ -474,15 +472,10 @@ std::string Definer::ForeignKeyName(const catalog::ForeignKey& key, const Relati
 
 SqlStatus Definer::AddForeignKey(const PgQuery__Constraint& c, const std::string& column,
                                  Relation* table, Todo* todo) {
-  if (c.fk_matchtype[0] == 'f') COT_TRY(CheckNewTableForms("MATCH FULL"));
   COT_TRY(CheckFields(c.base,
                       "contype conname deferrable initdeferred pktable fk_attrs pk_attrs "
                       "fk_matchtype fk_upd_action fk_del_action fk_del_set_cols skip_validation "
                       "initially_valid"));
-  if (c.n_fk_del_set_cols > 0 && !session_.database.host.knows_bindings()) {
-    return Refuse("0A000",
-                  "columns in ON DELETE SET are not supported before all nodes are upgraded");
-  }
   COT_ASSIGN(const Relation parent, FindParent(*c.pktable, *table));
   const bool temporary = table->schema() == kTemporary;
   if (temporary != (parent.schema() == kTemporary)) {

@@ -26,15 +26,6 @@ namespace coterie::sql {
 
 using runtime::Task;
 
-bool Definer::has_new_table_forms() const {
-  return session_.database.host.has_feature(Feature::kSqlPartitions);
-}
-
-SqlStatus Definer::CheckNewTableForms(std::string_view words) const {
-  if (has_new_table_forms()) return {};
-  return Refuse("0A000", fmt::format("{} is not supported before all nodes are upgraded", words));
-}
-
 void Definer::BeTemporary() {
   catalog_->DrawOids(&session_.next_temporary);
   if (!catalog_->SchemaName(kTemporary).empty()) return;
@@ -100,7 +91,7 @@ SqlResult<catalog::Relation> Definer::NewRelation(const PgQuery__RangeVar& name,
   }
   COT_TRY(RefuseTakenType(schema, name.relname));
   Relation out = EmptyRelation(name.relname, schema, kind);
-  out.set_unlogged(name.relpersistence[0] == 'u' && has_new_table_forms());
+  out.set_unlogged(name.relpersistence[0] == 'u');
   return out;
 }
 
@@ -112,9 +103,8 @@ catalog::Relation Definer::EmptyRelation(std::string_view name, Oid schema, std:
   out.set_kind(std::string(kind));
   out.set_owner(kPostgresRole);
   if (kind != "S") out.set_row_type(catalog_->NewOid());
-  Database& database = session_.database;
-  if (schema != kTemporary && database.host.knows_bindings())
-    out.set_identity(fmt::format("{:016x}", database.world().random().Next()));
+  if (schema != kTemporary)
+    out.set_identity(fmt::format("{:016x}", session_.database.world().random().Next()));
   return out;
 }
 
@@ -156,7 +146,6 @@ Task<SqlStatus> Definer::CreateTableAs(const PgQuery__CreateTableAsStmt* s) {
       s->into->base, "rel col_names access_method options on_commit table_space_name skip_data"));
   COT_CO_TRY(CheckPlacement(s->into->table_space_name, s->into->access_method));
   COT_CO_TRY(CheckStorageOptions(COT_NODES(s->into, options), 'r'));
-  COT_CO_TRY(CheckPlacementUpgraded(*this, COT_NODES(s->into, options)));
   COT_CO_TRY(SetAtCommit(s->into->on_commit, *s->into->rel));
   auto fresh = NewRelation(*s->into->rel, "r");
   if (s->if_not_exists && SkipsExisting(fresh)) {
@@ -165,7 +154,7 @@ Task<SqlStatus> Definer::CreateTableAs(const PgQuery__CreateTableAsStmt* s) {
   }
   COT_CO_TRY(fresh);
   Relation table = std::move(*fresh);
-  SetStoredOptions(*this, COT_NODES(s->into, options), table.mutable_options());
+  SetStoredOptions(COT_NODES(s->into, options), table.mutable_options());
   Binder binder = NewBinder();
   binder.SetVariables(session_.command_variables);
   COT_CO_ASSIGN(const Query query, binder.BindStatement(s->query));
@@ -276,8 +265,7 @@ SqlStatus Definer::SetQuery(const Node* query, Relation* view) {
     COT_TRY(binder.BindStatement(parsed.statement));
     return RefuseParameters(binder);
   };
-  COT_ASSIGN(std::optional<catalog::Bindings> bound, Record(*view, text, bind));
-  if (bound) *view->mutable_bindings() = std::move(*bound);
+  COT_ASSIGN(*view->mutable_bindings(), Record(*view, text, bind));
   return {};
 }
 
@@ -302,7 +290,7 @@ Task<SqlStatus> Definer::CreateView(const PgQuery__ViewStmt* s) {
   } else {
     COT_CO_ASSIGN(view, NewRelation(name, "v"));
   }
-  COT_CO_TRY(ReplaceViewOptions(COT_NODES(s, options), session_.database, &view));
+  COT_CO_TRY(ReplaceViewOptions(COT_NODES(s, options), &view));
   COT_CO_TRY(SetQuery(s->query, &view));
   COT_CO_TRY(AddColumns(query.columns, COT_NODES(s, aliases), &view));
   if (old != nullptr) {
@@ -341,7 +329,7 @@ Task<SqlStatus> Definer::CreateSchema(const PgQuery__CreateSchemaStmt* s) {
   schema.set_oid(name == "public" ? kPublic : catalog_->NewOid());
   schema.set_name(name);
   schema.set_owner(kPostgresRole);
-  schema.set_checks_usage(HasExactGrants(session_));
+  schema.set_checks_usage(true);
   COT_CO_TRY(Store(std::move(schema)));
   if (s->n_schema_elts == 0) co_return SqlStatus();
   const std::string path = session_.settings.Get("search_path");

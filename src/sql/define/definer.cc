@@ -177,23 +177,10 @@ SqlStatus Definer::RunWithoutRows(const Node* statement) {
   }
 }
 
-SqlStatus Definer::CheckUpgraded(std::string_view feature) const {
-  if (session_.database.host.knows_bindings()) return {};
-  return Refuse("0A000", fmt::format("{} is not supported before all nodes are upgraded", feature));
-}
-
-SqlStatus Definer::CheckUpgraded(Feature feature, std::string_view what) const {
-  if (session_.database.host.has_feature(feature)) return {};
-  return Refuse("0A000", fmt::format("{} is not supported before all nodes are upgraded", what));
-}
-
 SqlStatus Definer::NoteVersion() {
   // Higher OIDs stand for other classes of types (types/user_types.h).
   if (catalog_->next_oid() > kLastRowType || session_.next_temporary > kLastTemporaryRowType)
     return Refuse("54000", "all object identifiers are used up");
-  // With table locks, other schema changes may commit first, so the commit chooses the version.
-  if (touched_ && !has_table_locks())
-    COT_TRY(WriteCatalogVersion(session_.database, *catalog_, work_));
   Show();
   return {};
 }
@@ -211,7 +198,6 @@ Task<SqlStatus> Definer::SparePrepared() {
 }
 
 Task<SqlStatus> Definer::LockQueryTables(const TableUses* uses) {
-  if (!has_table_locks()) co_return SqlStatus();
   StatementLocks locks = LocksOfStatement(*catalog_, *uses);
   for (const LockRequest& parent : locks.parents) {
     for (const TablePtr& one : TableAndDescendants(*catalog_, catalog_->Find(parent.oid())))
@@ -220,15 +206,10 @@ Task<SqlStatus> Definer::LockQueryTables(const TableUses* uses) {
   co_return co_await session_.schema_locks->UseUnchanged(&work_, std::move(locks.named));
 }
 
-bool Definer::has_table_locks() const {
-  return session_.schema_locks != nullptr && session_.schema_locks->enabled();
-}
-
 SqlStatus Definer::Touch(Oid entry) {
   COT_TRY(CheckMayChange(session_));
   touched_ = true;
-  if (catalog_->version() == 0)
-    catalog_->SetPostgresWords(session_.database.host.has_feature(Feature::kSqlTextRules));
+  if (catalog_->version() == 0) catalog_->SetPostgresWords(true);
   if (!std::exchange(session_.catalog_changed, true)) catalog_->NextVersion();
   catalog_->NoteChange(entry);
   written_entries_.push_back(entry);

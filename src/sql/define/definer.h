@@ -166,10 +166,6 @@ class Definer {
   Done Start(const Node* statement);
   /// Statements that read and write no rows.
   SqlStatus RunWithoutRows(const Node* statement);
-  /// Error: 0A000, some node does not have format version 10 yet.
-  SqlStatus CheckUpgraded(std::string_view feature) const;
-  /// The same for a feature of a later version.
-  SqlStatus CheckUpgraded(Feature feature, std::string_view what) const;
   SqlStatus Save(Relation relation);
   SqlStatus Forget(Oid oid);
   /// The same for what is no relation.
@@ -194,14 +190,11 @@ class Definer {
   /// An entry of the shared catalog is about to be written. Error: 42501.
   SqlStatus Touch(Oid entry);
   const std::vector<Oid>& written_entries() const { return written_entries_; }
-  /// Whether the transaction takes them, as it does from format version 12 on.
-  bool has_table_locks() const;
   /// Before a query runs. Errors: as SchemaLocks::UseUnchanged.
   Done LockQueryTables(const TableUses* uses);
   /// Numbers are drawn outside of transactions. So a sequence that is new, or begins anew, has
   /// where it is in a storage that only this transaction knows of yet.
   Done PlaceSequences();
-  bool MayMove(const Relation& sequence) const;
   /// `next`: what it gives first; nullopt: its start.
   Done Restart(Relation sequence, std::optional<std::int64_t> next);
   /// Has the session see what was saved so far.

@@ -22,10 +22,6 @@
   Done CreateView(const PgQuery__ViewStmt* statement);
   Done CreateSchema(const PgQuery__CreateSchemaStmt* statement);
   Done CreateSchemaElements(std::string schema, Nodes elements);
-  /// Whether all nodes know partitions, inheritance and the other definitions of format version 11.
-  bool has_new_table_forms() const;
-  /// Error: 0A000, they do not.
-  SqlStatus CheckNewTableForms(std::string_view words) const;
   void Notice(std::string message, std::string_view state = "00000") {
     session_.Notice("NOTICE", {.state = state, .message = std::move(message)});
   }
@@ -66,10 +62,10 @@
   SqlStatus OwnSequence(Nodes options, int column, Relation* table);
 
   // binding.cc
-  /// What the names in `text` mean when `bind` binds it, for a definition of `owner`. Nullopt: not
-  /// all nodes can keep that yet. Errors: those of `bind`; 0A000, it names a temporary relation.
-  SqlResult<std::optional<catalog::Bindings>> Record(const Relation& owner, std::string_view text,
-                                                     const std::function<SqlStatus(Binder&)>& bind);
+  /// What the names in `text` mean when `bind` binds it, for a definition of `owner`. Errors: those
+  /// of `bind`; 0A000, it names a temporary relation.
+  SqlResult<catalog::Bindings> Record(const Relation& owner, std::string_view text,
+                                      const std::function<SqlStatus(Binder&)>& bind);
   /// The generated columns, checks and index expressions that `old`, which may be null, lacks.
   SqlStatus BindExpressions(const Table* old, Relation* table);
 

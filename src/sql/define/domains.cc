@@ -8,7 +8,7 @@
 #include "sql/bind/type_binders.h"
 #include "sql/catalog/type_nesting.h"
 #include "sql/define/clauses.h"
-#include "sql/define/tables/span_lock.h"
+#include "sql/define/tables/writer_locks.h"
 #include "sql/define/type_definer.h"
 #include "sql/parse/fields.h"
 #include "sql/parse/parser.h"
@@ -86,7 +86,6 @@ SqlResult<catalog::Domain> TypeDefiner::FindDomain(Nodes name) const {
 
 SqlStatus TypeDefiner::CreateDomain(const PgQuery__CreateDomainStmt& s) {
   definer_.SetTag("CREATE DOMAIN");
-  COT_TRY(CheckUpgraded("CREATE DOMAIN"));
   Catalog& catalog = definer_.current();
   const Nodes name = COT_NODES(&s, domainname);
   COT_ASSIGN(const Oid schema, SchemaOfNew(name));
@@ -175,7 +174,7 @@ SqlStatus TypeDefiner::AddDomainCheck(const PgQuery__Constraint& c, catalog::Dom
     COT_TRY(DomainBinder(binder).BindCondition(text, {domain->base(), domain->modifier()}));
     return {};
   };
-  COT_ASSIGN(const std::optional<catalog::Bindings> bound,
+  COT_ASSIGN(catalog::Bindings bound,
              definer_.Record(AsRelationOfOneColumn(*domain, definer_.names()), text, bind));
   catalog::Check& check = *domain->add_checks();
   check.set_oid(definer_.current().NewOid());
@@ -184,7 +183,7 @@ SqlStatus TypeDefiner::AddDomainCheck(const PgQuery__Constraint& c, catalog::Dom
   check.set_not_valid(c.skip_validation != 0);
   check.set_unicode_case(true);
   check.set_common_types(true);
-  *check.mutable_bindings() = bound.value_or(catalog::Bindings());
+  *check.mutable_bindings() = std::move(bound);
   return {};
 }
 

@@ -182,7 +182,6 @@ SqlStatus Definer::ForgetSequence(const Table& sequence) {
 Task<SqlStatus> Definer::DropSchema(std::string name, bool cascade) {
   const Oid schema = catalog_->SchemaOf(name);
   if (schema == 0) co_return SqlStatus();
-  if (schema == kPublic) COT_CO_TRY(CheckUpgraded("DROP SCHEMA public"));
   for (const Oid oid : catalog_->MembersOf(schema)) {
     const ObjectPtr object = catalog_->FindObject(oid);
     if (!cascade && (object == nullptr || !object->has_publication_member()))

@@ -71,9 +71,7 @@ SqlStatus BindStatisticsExpressions(Definer& definer, const TablePtr& table, boo
     }
     return {};
   };
-  COT_ASSIGN(std::optional<catalog::Bindings> bound,
-             definer.Record(table->stored, texts, bind_all));
-  if (bound) *out->mutable_bindings() = std::move(*bound);
+  COT_ASSIGN(*out->mutable_bindings(), definer.Record(table->stored, texts, bind_all));
   return {};
 }
 
@@ -115,7 +113,6 @@ SqlResult<StatisticsDefinition> ReadStatisticsDefinition(Definer& definer, const
 SqlStatus CreateStatisticsObject(Definer& definer, const Node& statement) {
   const PgQuery__CreateStatsStmt& s = *statement.create_stats_stmt;
   definer.SetTag("CREATE STATISTICS");
-  COT_TRY(definer.CheckUpgraded(Feature::kSqlExtendedStatistics, "CREATE STATISTICS"));
   COT_TRY(CheckFields(s.base, "defnames stat_types exprs relations if_not_exists"));
   if (s.n_relations != 1 || s.relations[0]->node_case != COT_NODE(RANGE_VAR))
     return Refuse("0A000", "CREATE STATISTICS needs the name of a single table");

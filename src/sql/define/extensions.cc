@@ -20,9 +20,8 @@ namespace coterie::sql {
 
 namespace {
 
-/// Format version 10 stores the members that it has as entries of their own. They have no OIDs or
-/// schemas yet.
-std::vector<catalog::Function> MembersOfVersion10(std::string_view extension) {
+/// The members that are catalog entries of their own. They have no OIDs or schemas yet.
+std::vector<catalog::Function> MembersToStore(std::string_view extension) {
   if (extension != "pgcrypto" && extension != "uuid-ossp") return {};
   std::vector<catalog::Function> out(1);
   out[0].set_name(extension == "pgcrypto" ? "gen_random_uuid" : "uuid_generate_v4");
@@ -43,7 +42,7 @@ std::vector<catalog::Function> MembersOfVersion10(std::string_view extension) {
 std::vector<FunctionPtr> StoredMembersOf(const Catalog& catalog,
                                          const catalog::Extension& extension) {
   std::vector<FunctionPtr> out;
-  for (const catalog::Function& member : MembersOfVersion10(extension.name())) {
+  for (const catalog::Function& member : MembersToStore(extension.name())) {
     for (FunctionPtr& one : catalog.FunctionsNamed(member.name())) {
       if (one->extension() == extension.oid()) out.push_back(std::move(one));
     }
@@ -88,7 +87,6 @@ SqlStatus RefuseTakenMemberNames(const Definer& definer, const catalog::Extensio
 SqlResult<Oid> SchemaForExtension(const Definer& definer, std::string_view name) {
   if (name != "pg_catalog" || !CurrentActor(definer.session())->owns_all())
     return definer.session().CreationSchema(name);
-  COT_TRY(definer.CheckUpgraded(Feature::kSqlExtensions, "an extension in pg_catalog"));
   return kPgCatalog;
 }
 
@@ -124,13 +122,6 @@ SqlResult<const ExtensionDefinition*> FindInstallable(const Definer& definer,
                  .message = fmt::format("extension \"{}\" is not available", name),
                  .hint = "pg_available_extensions lists the available extensions."});
   }
-  COT_TRY(definer.CheckUpgraded("CREATE EXTENSION"));
-  if (MembersOfVersion10(name).empty())
-    COT_TRY(definer.CheckUpgraded(Feature::kSqlExtensions, fmt::format("extension \"{}\"", name)));
-  if (name == "amcheck")
-    COT_TRY(definer.CheckUpgraded(Feature::kSqlAmcheck, "extension \"amcheck\""));
-  if (name == "vector")
-    COT_TRY(definer.CheckUpgraded(Feature::kSqlVectors, "extension \"vector\""));
   if (definition->trusted || CurrentActor(definer.session())->owns_all()) return definition;
   return Refuse("42501", fmt::format("permission denied to create extension \"{}\"", name));
 }
@@ -159,7 +150,7 @@ SqlStatus RunCreateExtension(Definer& definer, const Node& statement) {
   extension.set_version(std::string(version));
   extension.set_comment(std::string(definition->comment));
   COT_TRY(RefuseTakenMemberNames(definer, extension));
-  for (catalog::Function& function : MembersOfVersion10(name)) {
+  for (catalog::Function& function : MembersToStore(name)) {
     function.set_oid(catalog.NewOid());
     function.set_schema(schema);
     function.set_extension(extension.oid());
@@ -171,7 +162,6 @@ SqlStatus RunCreateExtension(Definer& definer, const Node& statement) {
 
 SqlResult<catalog::Extension> BeginAlterExtension(Definer& definer, std::string_view name) {
   definer.SetTag("ALTER EXTENSION");
-  COT_TRY(definer.CheckUpgraded(Feature::kSqlExtensions, "ALTER EXTENSION"));
   COT_ASSIGN(catalog::Extension extension, definer.FindExtension(name));
   if (!IsOwner(definer.session(), extension.security())) return DenyOwnership("extension", name);
   return extension;
@@ -257,7 +247,6 @@ SqlResult<catalog::Extension> Definer::FindExtension(std::string_view name) cons
 
 SqlStatus Definer::StoreMember(Oid member, const catalog::Security& security,
                                const std::string& comment) {
-  COT_TRY(CheckUpgraded(Feature::kSqlExtensions, "changing a member of an extension"));
   const catalog::Extension* const installed = InstalledExtensionOf(*catalog_, member);
   COT_ASSERT(installed != nullptr);
   catalog::Extension extension = *installed;

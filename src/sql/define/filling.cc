@@ -12,8 +12,8 @@
 #include "sql/define/indexes/exclusion.h"
 #include "sql/define/indexes/index_collations.h"
 #include "sql/define/indexes/index_parts.h"
-#include "sql/define/tables/span_lock.h"
 #include "sql/define/tables/table_placement.h"
+#include "sql/define/tables/writer_locks.h"
 #include "sql/plan/table_scan.h"
 #include "sql/run/inner.h"
 #include "sql/run/open_plan.h"
@@ -61,8 +61,7 @@ std::vector<bool> IndexedColumns(const TableRules& rules) {
 /// An index that cannot be bound yet gets them too, since they are never wrong.
 bool NeedsValueRecords(SessionState& session, const catalog::Relation& table,
                        const catalog::Index& index) {
-  if (!IsComputedIndex(index) || !session.database.host.has_feature(Feature::kSqlValueRecords))
-    return false;
+  if (!IsComputedIndex(index)) return false;
   const auto rule = BindStoredIndex(session, std::make_shared<const Table>(table), index);
   return !rule || rule->drift != IndexDrift::kNever;
 }
@@ -121,10 +120,7 @@ Task<SqlStatus> Definer::Finish(TablePtr old, Relation table, Todo todo) {
   COT_CO_TRY(CollateIndexes(*this, todo.rebuild, &table));
   const bool reads = todo.rebuild || !todo.indexes.empty() || !todo.checks.empty();
   if (reads) COT_CO_TRY(CheckMayReadAll(table));
-  // Without table locks, CREATE INDEX that stands alone is built online after a conflict. One that
-  // follows writes in its transaction has no second try.
-  const bool follows_writes = work_.isolation() == txn::Isolation::kReadCommitted && reads;
-  if (old != nullptr && (tag_ == "ALTER TABLE" || follows_writes || has_table_locks())) {
+  if (old != nullptr) {
     const bool verifies = !todo.indexes.empty() || !todo.checks.empty();
     const TableChange change{old->stored, table, todo.rebuild, verifies};
     COT_CO_TRY(co_await KeepWritersOut(&session_, &work_, change));

@@ -4,7 +4,6 @@
 #include <algorithm>
 #include <utility>
 
-#include "base/feature.h"
 #include "sql/bind/argument_variables.h"
 #include "sql/bind/routine_binder.h"
 #include "sql/catalog/routines.h"
@@ -67,16 +66,8 @@ SqlStatus ReadLanguageAndBody(const PgQuery__CreateFunctionStmt& s, catalog::Fun
 SqlResult<Oid> FindResultType(Definer& definer, const PgQuery__TypeName& written) {
   PgQuery__TypeName name = written;
   name.setof = 0;
-  const SqlResult<TypeRef> type = definer.NewBinder().FindTypeOf(name);
-  if (type) return type->type;
-  // Before format version 11 a table's row type can be named here, and nowhere else.
-  COT_ASSIGN(const TablePtr table,
-             ResolveTable(definer.names(), DottedNameOf(COT_NODES(&name, names))));
-  if (table == nullptr || table->stored.row_type() < kFirstUserOid || name.n_array_bounds > 0 ||
-      name.pct_type || type.error().state != "0A000") {
-    return std::unexpected(type.error());
-  }
-  return table->stored.row_type();
+  COT_ASSIGN(const TypeRef type, definer.NewBinder().FindTypeOf(name));
+  return type.type;
 }
 
 SqlStatus ReadResultType(Definer& definer, const PgQuery__CreateFunctionStmt& s,
@@ -101,8 +92,8 @@ SqlStatus ReadResultType(Definer& definer, const PgQuery__CreateFunctionStmt& s,
   return {};
 }
 
-/// A permanent function cannot depend on a temporary table. As in earlier releases, one in SQL that
-/// returns its rows gets a copy of its columns.
+/// A permanent function cannot depend on a temporary table. One in SQL that returns its rows gets a
+/// copy of its columns.
 void CopyTemporaryResult(Definer& definer, catalog::Function* out) {
   if (!IsRowType(out->result()) || out->result() < kFirstTemporaryRowType ||
       out->schema() == kTemporary || IsPlpgsql(*out) || !out->columns().empty()) {
@@ -126,10 +117,8 @@ SqlStatus NoteTemporaryResult(Definer& definer, const PgQuery__CreateFunctionStm
                               const catalog::Function& function) {
   SessionState& session = definer.session();
   session.temporary_results.erase(function.oid());
-  if (s.return_type == nullptr || function.columns_size() < 2 || session.temporary.empty() ||
-      !session.database.host.has_feature(Feature::kSqlRoutines)) {
+  if (s.return_type == nullptr || function.columns_size() < 2 || session.temporary.empty())
     return {};
-  }
   COT_ASSIGN(const Oid declared, FindResultType(definer, *s.return_type));
   if (declared != function.result())
     session.temporary_results[function.oid()] = {.body = function.body(), .row_type = declared};
@@ -221,10 +210,6 @@ SqlStatus SetStandardBody(Definer& definer, const Node* body, catalog::Function*
                   "SQL function with unquoted function body cannot have polymorphic arguments");
   }
   COT_ASSIGN(const std::vector<std::string> texts, StandardStatementsOf(body));
-  if (!definer.session().database.host.has_feature(Feature::kSqlRoutines)) {
-    out->set_body(fmt::format("{}", fmt::join(texts, "; ")));
-    return {};
-  }
   if (texts.empty() && out->result() != type_oid::kVoid)
     return std::unexpected(InFunctionBody(NoFinalQuery(out->result()), "", *out, definer));
   const auto function = std::make_shared<const catalog::Function>(*out);
@@ -239,7 +224,7 @@ SqlStatus SetStandardBody(Definer& definer, const Node* body, catalog::Function*
       return std::unexpected(InFunctionBody(std::move(bound.error()), text, *out, definer));
     catalog::Function::Statement& statement = *out->add_statements();
     statement.set_text(text);
-    *statement.mutable_bindings() = bound->value_or(catalog::Bindings());
+    *statement.mutable_bindings() = std::move(*bound);
   }
   out->set_standard_body(body->node_case == COT_NODE(RETURN_STMT) ? "r" : "a");
   return {};
@@ -272,49 +257,6 @@ Task<SqlStatus> CheckSqlBody(Definer* definer, FunctionPtr function) {
   co_return SqlStatus();
 }
 
-/// Leaves what a node of format version 10 reads. Error: 0A000, it could not run the function.
-SqlStatus ReduceToVersion10(Definer& definer, catalog::Function* function) {
-  const auto is_new = [](Oid type) {
-    return CategoryOf(type) == 'P' || (IsOfCatalog(type) && !IsEnum(DefiningType(type)));
-  };
-  const Oid result = function->result();
-  const char* what = nullptr;
-  if (IsPlpgsql(*function)) {
-    what = "PL/pgSQL";
-  } else if (KindOf(*function) == RoutineKind::kProcedure) {
-    what = "a procedure";
-  } else if (HasOwnEnvironment(*function)) {
-    what = "a function with SET or SECURITY DEFINER";
-  } else if (IsVariadic(*function) ||
-             std::ranges::any_of(function->parameters(), is_new, &catalog::Argument::type) ||
-             (result == type_oid::kRecord && function->columns().empty())) {
-    what = "a function with such parameters or such a result";
-  }
-  if (what != nullptr) return CheckRoutinesUpgraded(definer, what);
-  function->clear_parameters();
-  function->clear_leakproof();
-  function->clear_cost();
-  function->clear_rows();
-  function->clear_parallel();
-  if (!IsRowType(result)) return {};
-  const RowShapePtr shape = definer.names().ShapeOf(result);
-  for (const Field& field : shape->fields()) {
-    catalog::Argument& column = *function->add_columns();
-    column.set_name(field.name);
-    column.set_type(field.type);
-  }
-  return {};
-}
-
-/// Error: 0A000, a node of format version 10 could not run its body.
-Task<SqlStatus> CheckOneQuery(Definer* definer, FunctionPtr function) {
-  runtime::Reservation memory(definer->session().memory);
-  COT_CO_ASSIGN(const std::vector<SqlFunctionStatement> all,
-                co_await ParseSqlFunction(&definer->session(), function, &memory));
-  if (all.size() == 1 && IsPlannedStatement(all[0].parsed.statement)) co_return SqlStatus();
-  co_return CheckRoutinesUpgraded(*definer, "a function that is not one query");
-}
-
 SqlResult<catalog::Function> ReadRoutine(Definer& definer, const PgQuery__CreateFunctionStmt& s) {
   const Nodes name = COT_NODES(&s, funcname);
   catalog::Function out;
@@ -330,8 +272,6 @@ SqlResult<catalog::Function> ReadRoutine(Definer& definer, const PgQuery__Create
   COT_TRY(ReadRoutineOptions(definer, COT_NODES(&s, options), &out));
   COT_TRY(CheckRoutineTypes(out));
   if (s.sql_body != nullptr) COT_TRY(SetStandardBody(definer, s.sql_body, &out));
-  if (!definer.session().database.host.has_feature(Feature::kSqlRoutines))
-    COT_TRY(ReduceToVersion10(definer, &out));
   return out;
 }
 
@@ -341,15 +281,11 @@ Task<SqlStatus> CreateRoutine(Definer* definer, const Node* statement) {
   const PgQuery__CreateFunctionStmt& s = *statement->create_function_stmt;
   SessionState& session = definer->session();
   definer->SetTag(s.is_procedure ? "CREATE PROCEDURE" : "CREATE FUNCTION");
-  if (!session.database.host.knows_types())
-    co_return Refuse("0A000", "functions are not supported before all nodes are upgraded");
   COT_CO_ASSIGN(catalog::Function routine, ReadRoutine(*definer, s));
   COT_CO_TRY(StoreRoutine(*definer, s.replace != 0, &routine));
   COT_CO_TRY(NoteTemporaryResult(*definer, s, routine));
   definer->Show();
   const FunctionPtr stored = definer->current().FindFunction(routine.oid());
-  if (!session.database.host.has_feature(Feature::kSqlRoutines))
-    COT_CO_TRY(co_await CheckOneQuery(definer, stored));
   const bool checks = session.settings.IsOn("check_function_bodies");
   if (IsPlpgsql(routine)) {
     RoutineSettings settings(session.settings);

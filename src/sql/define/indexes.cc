@@ -46,7 +46,6 @@ SqlResult<catalog::Index> ReadIndexStatement(Definer& definer, const PgQuery__In
 
 runtime::Task<SqlStatus> Definer::CreateIndex(const PgQuery__IndexStmt* s) {
   tag_ = "CREATE INDEX";
-  if (s->nulls_not_distinct) COT_CO_TRY(CheckNewTableForms("NULLS NOT DISTINCT"));
   COT_CO_TRY(CheckFields(s->base,
                          "idxname relation access_method table_space index_params options "
                          "index_including_params where_clause unique concurrent if_not_exists "
@@ -69,8 +68,8 @@ runtime::Task<SqlStatus> Definer::CreateIndex(const PgQuery__IndexStmt* s) {
   index.set_name(name);
   index.set_nulls_not_distinct(s->nulls_not_distinct != 0);
   index.set_unique(s->unique);
-  index.set_unicode_case(session_.database.host.knows_bindings());
-  index.set_common_types(session_.database.host.knows_common_types());
+  index.set_unicode_case(true);
+  index.set_common_types(true);
   TableDrafts drafts(*this);
   TableDraft& draft = drafts.Open(old->oid());
   const bool is_online = online_ && !old->is_temporary() && !old->is_partitioned();

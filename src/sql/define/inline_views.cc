@@ -6,7 +6,7 @@
 
 #include "sql/bind/no_parameters.h"
 #include "sql/define/definer.h"
-#include "sql/define/tables/span_lock.h"
+#include "sql/define/tables/writer_locks.h"
 #include "sql/parse/fields.h"
 #include "sql/parse/parser.h"
 #include "sql/run/open_plan.h"
@@ -38,9 +38,6 @@ Task<SqlStatus> Definer::CreateInlineView(const PgQuery__CreateTableAsStmt* s) {
   COT_CO_TRY(CheckInline(*s->into));
   // pg_dump writes WITH NO DATA, but an inline view always has its rows.
   COT_CO_TRY(CheckFields(s->into->base, "rel col_names options skip_data"));
-  if (!session_.database.host.knows_inline_views()) {
-    co_return Refuse("0A000", "materialized views are not supported before all nodes are upgraded");
-  }
   if (BecomesTemporary(*s->into->rel))
     co_return Refuse("0A000", "materialized views cannot be temporary");
   auto fresh = NewRelation(*s->into->rel, "r");
@@ -65,9 +62,9 @@ Task<SqlStatus> Definer::CreateInlineView(const PgQuery__CreateTableAsStmt* s) {
     co_return Refuse("0A000", "an inline view cannot read a table with partitions or children");
   COT_CO_TRY(CheckMayReadAll(from->stored));
   view.set_source(from->oid());
-  view.set_unicode_case(session_.database.host.knows_bindings());
-  view.set_exact_text_rules(session_.database.host.has_feature(Feature::kSqlTextRules));
-  view.set_common_types(session_.database.host.knows_common_types());
+  view.set_unicode_case(true);
+  view.set_exact_text_rules(true);
+  view.set_common_types(true);
   COT_CO_ASSIGN(const auto query, ViewQuery::Open(session_.database, *catalog_, view));
   COT_CO_TRY(AddColumns(query->select().columns, COT_NODES(s->into, col_names), &view));
   COT_CO_TRY(co_await Place(&view));
@@ -75,7 +72,7 @@ Task<SqlStatus> Definer::CreateInlineView(const PgQuery__CreateTableAsStmt* s) {
   Relation source = from->stored;
   source.add_inline_views(oid);
   const TableChange change{from->stored, source, false, true};
-  if (has_table_locks()) COT_CO_TRY(co_await KeepWritersOut(&session_, &work_, change));
+  COT_CO_TRY(co_await KeepWritersOut(&session_, &work_, change));
   COT_CO_TRY(Save(std::move(source)));
   COT_CO_TRY(Save(std::move(view)));
   Show();

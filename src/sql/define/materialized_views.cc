@@ -61,7 +61,6 @@ Task<SqlStatus> Definer::CreateMaterializedView(const PgQuery__CreateTableAsStmt
   };
   if (std::ranges::any_of(options, is_inline)) co_return co_await CreateInlineView(s);
   tag_ = "CREATE MATERIALIZED VIEW";
-  COT_CO_TRY(CheckUpgraded("CREATE MATERIALIZED VIEW"));
   COT_CO_TRY(
       CheckFields(s->into->base, "rel col_names access_method options table_space_name skip_data"));
   COT_CO_TRY(CheckPlacement(s->into->table_space_name, s->into->access_method));
@@ -77,7 +76,7 @@ Task<SqlStatus> Definer::CreateMaterializedView(const PgQuery__CreateTableAsStmt
     co_return Refuse("0A000", "materialized views must not use data-modifying statements");
   COT_CO_TRY(SetQuery(s->query, &view));
   COT_CO_TRY(AddColumns(query.columns, COT_NODES(s->into, col_names), &view));
-  COT_CO_TRY(SetViewPlacement(*this, options, &view));
+  SetViewPlacement(options, &view);
   view.set_materialized(true);
   view.set_unpopulated(s->into->skip_data != 0);
   COT_CO_TRY(co_await Place(&view));

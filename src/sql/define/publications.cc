@@ -112,9 +112,7 @@ SqlStatus ReadRowFilter(Definer& definer, const TablePtr& table, const Node* con
       return invalid("Only columns, constants and immutable built-in functions are allowed.");
     return {};
   };
-  COT_ASSIGN(std::optional<catalog::Bindings> bound,
-             definer.Record(table->stored, out->filter(), bind));
-  if (bound) *out->mutable_bindings() = std::move(*bound);
+  COT_ASSIGN(*out->mutable_bindings(), definer.Record(table->stored, out->filter(), bind));
   // Their owners could later make them do anything, also if they are inlined today.
   for (const catalog::Bindings::Name& name : out->bindings().names()) {
     const bool has_code = name.kind() == "t" ? IsDomain(name.oid())
@@ -259,7 +257,6 @@ SqlStatus DropPublicationMembers(Definer& definer, Oid publication, const Wanted
 SqlStatus CreatePublication(Definer& definer, const Node& statement) {
   const PgQuery__CreatePublicationStmt& s = *statement.create_publication_stmt;
   definer.SetTag("CREATE PUBLICATION");
-  COT_TRY(definer.CheckUpgraded(Feature::kLogicalReplication, "CREATE PUBLICATION"));
   COT_TRY(CheckDatabasePrivilege(definer.session(), privilege::kCreate));
   if (s.for_all_tables != 0) COT_TRY(CheckMayPublishAll(definer.session(), "ALL TABLES"));
   if (FindPublication(definer.current(), s.pubname) != nullptr)

@@ -203,7 +203,6 @@ SqlStatus TypeDefiner::CheckRangesOver(Oid type, Oid member) const {
 
 SqlStatus TypeDefiner::CreateRange(const PgQuery__CreateRangeStmt& s) {
   definer_.SetTag("CREATE TYPE");
-  COT_TRY(definer_.CheckUpgraded(Feature::kSqlRangeTypes, "a range type"));
   const Nodes name = COT_NODES(&s, type_name);
   COT_ASSIGN(const Oid schema, SchemaOfNew(name));
   RangeAttributes attributes;

@@ -178,7 +178,7 @@ SqlStatus Definer::CreateSequence(const PgQuery__CreateSeqStmt& s) {
   }
   COT_TRY(RefuseTakenType(schema, name));
   COT_ASSIGN(Relation sequence, NewSequence(name, schema, type_oid::kInt8, COT_NODES(&s, options)));
-  sequence.set_unlogged(s.sequence->relpersistence[0] == 'u' && has_new_table_forms());
+  sequence.set_unlogged(s.sequence->relpersistence[0] == 'u');
   return Save(std::move(sequence));
 }
 
@@ -196,7 +196,7 @@ Task<SqlStatus> Definer::ChangeSequence(TablePtr old, Nodes options) {
   COT_CO_TRY(ReadOptions(options, /*fresh=*/false, &changed, &restart));
   // Otherwise the writers of its new table would gain USAGE, and those of the old one lose it.
   if (changed.sequence().owner_table() != old->stored.sequence().owner_table() &&
-      !changed.security().exact() && HasExactGrants(session_)) {
+      !changed.security().exact()) {
     *changed.mutable_security() = WithExplicitUsage(session_, *catalog_, *old);
   }
   session_.drawn.erase(changed.oid());
@@ -212,15 +212,10 @@ Task<SqlStatus> Definer::ChangeSequence(TablePtr old, Nodes options) {
   co_return Save(std::move(changed));
 }
 
-/// Nodes of older versions look for a sequence by its number alone.
-bool Definer::MayMove(const Relation& sequence) const {
-  return sequence.schema() == kTemporary || session_.database.host.knows_types();
-}
-
 Task<SqlStatus> Definer::PlaceSequences() {
   std::vector<Relation> made;
   for (const auto& [was, is] : catalog_->TablesChangedSince(*before_)) {
-    if (was == nullptr && is->kind() == 'S' && is->stored.storage() == 0 && MayMove(is->stored))
+    if (was == nullptr && is->kind() == 'S' && is->stored.storage() == 0)
       made.push_back(is->stored);
   }
   for (Relation& sequence : made) COT_CO_TRY(co_await Restart(std::move(sequence), std::nullopt));
@@ -230,18 +225,14 @@ Task<SqlStatus> Definer::PlaceSequences() {
 Task<SqlStatus> Definer::Restart(Relation sequence, std::optional<std::int64_t> next) {
   Database& database = session_.database;
   const Oid oid = sequence.oid();
-  const bool moves = MayMove(sequence);
-  if (moves) {
-    COT_CO_ASSIGN(const keyspace::Placement placement, PlacementOfRelation(*catalog_, sequence));
-    COT_CO_ASSIGN(const std::uint32_t storage, co_await database.NewStorage(placement));
-    sequence.set_storage(storage);
-  }
+  COT_CO_ASSIGN(const keyspace::Placement placement, PlacementOfRelation(*catalog_, sequence));
+  COT_CO_ASSIGN(const std::uint32_t storage, co_await database.NewStorage(placement));
+  sequence.set_storage(storage);
   catalog::SequenceState state;
   state.set_last(next.value_or(sequence.sequence().start()));
   COT_CO_TRY(Save(std::move(sequence)));
   session_.drawn.erase(oid);
   std::string key = catalog_->Find(oid)->prefix;
-  if (!moves) co_return work_.Put(std::move(key), state.SerializeAsString());
   if (!next) co_return SqlStatus();
   co_return co_await StoreSequence(&database, std::move(key), state.SerializeAsString());
 }

@@ -39,7 +39,6 @@ SqlResult<Oid> FindNamedSearchObject(const Definer& definer, ObjectKind kind, No
 SqlResult<catalog::Object> NewSearchObject(Definer& definer, ObjectKind kind, Nodes name) {
   const std::string tag = TagOfObjectCommand("CREATE", kind);
   definer.SetTag(tag);
-  COT_TRY(definer.CheckUpgraded(Feature::kSqlTextSearch, tag));
   COT_ASSIGN(const std::vector<std::string> words, SearchObjectWords(definer, name));
   COT_ASSIGN(const Oid schema, definer.session().CreationSchema(WrittenSchema(words)));
   if (definer.current().FindObject(kind, schema, words.back()) != nullptr) {

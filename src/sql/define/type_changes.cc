@@ -10,7 +10,7 @@
 #include "sql/bind/type_binders.h"
 #include "sql/catalog/object_descriptions.h"
 #include "sql/catalog/type_nesting.h"
-#include "sql/define/tables/span_lock.h"
+#include "sql/define/tables/writer_locks.h"
 #include "sql/define/type_definer.h"
 #include "sql/parse/parser.h"
 #include "sql/scoped_assign.h"
@@ -255,10 +255,8 @@ TypeDefiner::Done TypeDefiner::RewriteValues(Oid type, std::set<Oid> types, Conv
 
 SqlResult<bool> TypeDefiner::RecordFormerFields(const Table& was, const Table& is) {
   const Oid type = was.stored.row_type();
-  if (type == 0 || (was.shape->fields() == is.shape->fields() && was.types == is.types) ||
-      !session_.database.host.has_feature(Feature::kSqlDomains)) {
+  if (type == 0 || (was.shape->fields() == is.shape->fields() && was.types == is.types))
     return false;
-  }
   const Catalog& catalog = definer_.current();
   bool recorded = false;
   for (const Oid entry :

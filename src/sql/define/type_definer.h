@@ -77,7 +77,6 @@ class TypeDefiner {
   };
 
   // types.cc
-  SqlStatus CheckUpgraded(std::string_view what) const;
   /// The schema of a new type. Errors: 42710, 3F000.
   SqlResult<Oid> SchemaOfNew(Nodes name) const;
   /// As Find, for ALTER TYPE or ALTER DOMAIN. Error: 42809.

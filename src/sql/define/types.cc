@@ -105,11 +105,6 @@ SqlStatus Definer::RefuseTakenType(Oid schema, std::string_view name) const {
   return Refuse("42710", fmt::format("type \"{}\" already exists", name));
 }
 
-SqlStatus TypeDefiner::CheckUpgraded(std::string_view what) const {
-  if (session_.database.host.has_feature(Feature::kSqlDomains)) return {};
-  return Refuse("0A000", fmt::format("{} is not supported before all nodes are upgraded", what));
-}
-
 SqlResult<Oid> TypeDefiner::Find(Nodes name) const {
   const std::vector<std::string> words = DottedNameOf(name);
   const CatalogNames names = definer_.names();
@@ -143,8 +138,6 @@ SqlResult<Oid> TypeDefiner::SchemaOfNew(Nodes name) const {
 
 SqlStatus TypeDefiner::CreateEnum(const PgQuery__CreateEnumStmt& s) {
   definer_.SetTag("CREATE TYPE");
-  if (!session_.database.host.knows_types())
-    return Refuse("0A000", "types are not supported before all nodes are upgraded");
   const Nodes name = COT_NODES(&s, type_name);
   COT_ASSIGN(const Oid schema, SchemaOfNew(name));
   catalog::Enum type;
@@ -203,7 +196,6 @@ SqlStatus TypeDefiner::AddValue(catalog::Enum type, const PgQuery__AlterEnumStmt
 }
 
 TypeDefiner::Done TypeDefiner::RenameValue(catalog::Enum type, std::string from, std::string to) {
-  COT_CO_TRY(CheckUpgraded("renaming an enum's value"));
   const int at = PositionOfLabel(type, from);
   if (at == type.values_size()) co_return RefuseMissingLabel(from);
   if (PositionOfLabel(type, to) < type.values_size())
@@ -247,7 +239,6 @@ SqlStatus TypeDefiner::Rename(const PgQuery__RenameStmt& s) {
 SqlStatus TypeDefiner::SetSchema(const PgQuery__AlterObjectSchemaStmt& s) {
   definer_.SetTag(AlterTagOf(s.object_type));
   COT_ASSIGN(const Oid type, FindAltered(COT_NODES(s.object->list, items), s.object_type));
-  COT_TRY(CheckUpgraded("SET SCHEMA"));
   COT_ASSIGN(const Oid schema, session_.CreationSchema(s.newschema));
   const std::string old_name = definer_.NameOf(type);
   COT_TRY(ChangeEntry(type, [&](auto& entry) -> SqlStatus {

@@ -14,14 +14,8 @@
 namespace coterie::sql {
 namespace {
 
-/// Format version 11 is active, or no other node sees the view.
-bool HonorsViewOptions(const Database& database, const catalog::Relation& view) {
-  return view.schema() == kTemporary || database.host.knows_common_types();
-}
-
-void NoteWhetherBarrier(const Database& database, catalog::Relation* view) {
-  view->set_mergeable(HonorsViewOptions(database, *view) &&
-                      !IsViewOptionOn(*view, kSecurityBarrier));
+void NoteWhetherBarrier(catalog::Relation* view) {
+  view->set_mergeable(!IsViewOptionOn(*view, kSecurityBarrier));
 }
 
 std::string ViewOptionValue(const Node* value) {
@@ -40,14 +34,11 @@ void EraseViewOption(std::string_view name, catalog::Relation* view) {
   if (found != all.end()) all.erase(found);
 }
 
-SqlStatus AddCheckOption(std::string_view value, const Database& database,
-                         catalog::Relation* view) {
+SqlStatus AddCheckOption(std::string_view value, catalog::Relation* view) {
   if (value != "local" && value != "cascaded") {
     return Refuse("22023",
                   fmt::format("invalid value for enum option \"{}\": {}", kCheckOption, value));
   }
-  if (!database.host.has_feature(Feature::kSqlTriggers))
-    return Refuse("0A000", "WITH CHECK OPTION needs format version 11");
   EraseViewOption(kCheckOption, view);
   view->add_options(fmt::format("{}={}", kCheckOption, value));
   return {};
@@ -55,12 +46,12 @@ SqlStatus AddCheckOption(std::string_view value, const Database& database,
 
 }  // namespace
 
-SqlStatus SetViewOptions(Nodes options, const Database& database, catalog::Relation* view) {
+SqlStatus SetViewOptions(Nodes options, catalog::Relation* view) {
   for (const Node* node : options) {
     const std::string_view name = node->def_elem->defname;
     const std::string value = ViewOptionValue(node->def_elem->arg);
     if (name == kCheckOption) {
-      COT_TRY(AddCheckOption(ToLower(value), database, view));
+      COT_TRY(AddCheckOption(ToLower(value), view));
       continue;
     }
     const SqlResult<Datum> on = FromText(type_oid::kBool, -1, value, {});
@@ -68,27 +59,25 @@ SqlStatus SetViewOptions(Nodes options, const Database& database, catalog::Relat
       return Refuse("22023",
                     fmt::format("invalid value for boolean option \"{}\": {}", name, value));
     }
-    if (name == kSecurityInvoker && on->boolean() && !HonorsViewOptions(database, *view))
-      return Refuse("0A000", "the view option security_invoker needs format version 11");
     EraseViewOption(name, view);
     view->add_options(fmt::format("{}={}", name, value));
-    if (name == kSecurityBarrier) NoteWhetherBarrier(database, view);
+    if (name == kSecurityBarrier) NoteWhetherBarrier(view);
   }
   return {};
 }
 
-SqlStatus ReplaceViewOptions(Nodes options, const Database& database, catalog::Relation* view) {
+SqlStatus ReplaceViewOptions(Nodes options, catalog::Relation* view) {
   view->clear_options();
-  NoteWhetherBarrier(database, view);
-  return SetViewOptions(options, database, view);
+  NoteWhetherBarrier(view);
+  return SetViewOptions(options, view);
 }
 
-void ResetViewOptions(Nodes options, const Database& database, catalog::Relation* view) {
+void ResetViewOptions(Nodes options, catalog::Relation* view) {
   for (const Node* node : options) {
     const std::string_view name = node->def_elem->defname;
     if (*node->def_elem->defnamespace != '\0') continue;
     EraseViewOption(name, view);
-    if (name == kSecurityBarrier) NoteWhetherBarrier(database, view);
+    if (name == kSecurityBarrier) NoteWhetherBarrier(view);
   }
 }
 
@@ -96,7 +85,7 @@ SqlStatus SetCheckOption(PgQuery__ViewCheckOption option, SessionState& session,
                          catalog::Relation* view) {
   if (option > PG_QUERY__VIEW_CHECK_OPTION__NO_CHECK_OPTION) {
     const bool local = option == PG_QUERY__VIEW_CHECK_OPTION__LOCAL_CHECK_OPTION;
-    COT_TRY(AddCheckOption(local ? "local" : "cascaded", session.database, view));
+    COT_TRY(AddCheckOption(local ? "local" : "cascaded", view));
   }
   return CheckCheckOption(session, *view);
 }

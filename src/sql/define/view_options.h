@@ -11,12 +11,12 @@ namespace coterie::sql {
 // Relation.mergeable, if the statement tells whether the view is a security barrier.
 
 /// ALTER VIEW ... SET. Requires: CheckStorageOptions accepts them. Errors: 22023, a value is not
-/// Boolean; 0A000, security_invoker while some node would ignore it.
-SqlStatus SetViewOptions(Nodes options, const Database& database, catalog::Relation* view);
+/// Boolean.
+SqlStatus SetViewOptions(Nodes options, catalog::Relation* view);
 /// CREATE [OR REPLACE] VIEW: the same, and it has no others.
-SqlStatus ReplaceViewOptions(Nodes options, const Database& database, catalog::Relation* view);
+SqlStatus ReplaceViewOptions(Nodes options, catalog::Relation* view);
 /// ALTER VIEW ... RESET.
-void ResetViewOptions(Nodes options, const Database& database, catalog::Relation* view);
+void ResetViewOptions(Nodes options, catalog::Relation* view);
 
 /// Adds the WITH CHECK OPTION of CREATE VIEW to its options, and calls CheckCheckOption.
 SqlStatus SetCheckOption(PgQuery__ViewCheckOption option, SessionState& session,

@@ -54,11 +54,7 @@ SqlStatus CheckHasRelay(const SessionState& session, std::string_view function) 
   const Database::Host& host = session.database.host;
   if (host.services == nullptr || host.services->relay == nullptr)
     return Refuse("0A000", fmt::format("coterie.{}() is not available on this node", function));
-  if (host.has_feature(Feature::kSqlEffects)) return {};
-  return std::unexpected(SqlError{
-      .state = "0A000",
-      .message = fmt::format("coterie.{}() needs format version 12", function),
-      .hint = "Upgrade all nodes, and run \"coterie upgrade finalize\" if the version is held."});
+  return {};
 }
 
 Task<SqlStatus> BeginEffects(Execution* x, std::string_view function, const Row* arguments,

@@ -16,7 +16,7 @@
 
 namespace coterie::sql {
 
-/// Errors: 0A000, before format version 12 or on a node without a relay.
+/// Errors: 0A000, on a node without a relay.
 SqlStatus CheckHasRelay(const SessionState& session, std::string_view function);
 /// To be awaited first by each function that writes. `required`: the names of its first parameters,
 /// which must not be NULL. Errors: as CheckHasRelay; 25006, 22004, and as CheckMayChange.

@@ -37,8 +37,7 @@ runtime::Task<void> AwaitEffects(SessionState* session,
 void NotePreparedCommit(Database& database) {
   const ClusterServices* const services = database.host.services;
   if (services == nullptr || services->relay == nullptr || database.keyspace().empty()) return;
-  if (database.host.has_feature(Feature::kSqlEffects))
-    services->relay->NoteCommit(database.keyspace(), 0);
+  services->relay->NoteCommit(database.keyspace(), 0);
 }
 
 }  // namespace coterie::sql

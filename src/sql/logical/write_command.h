@@ -116,7 +116,6 @@ struct InsertTarget : WriteCommand {
   std::vector<ExprPtr> inputs{};    ///< of COPY: a row with its domains checked; none: it has none
   enum class Conflict : std::uint8_t { kError, kNothing, kUpdate } conflict = Conflict::kError;
   std::vector<const catalog::Index*> arbiters{};  ///< none: any unique index
-  bool gather = false;  ///< the source may read the table: all of it is taken before the first row
 };
 
 /// A table whose rows a statement locks.

@@ -18,7 +18,7 @@ struct ScanRequest {
   /// It is the right side of a LoopJoin, which asks for the rows of so many left rows together. The
   /// path's rows and cost are those for one of them. 1: it is not.
   double batch = 1;
-  bool reverse_scans = true;  ///< whether all nodes can read a span from its end
+  bool reverse_scans = true;  ///< whether a span may be read from its end
   /// Conjuncts that a later step tests. The scan may leave out rows that fail them.
   std::span<const ExprPtr> tested_above{};
 };

@@ -28,9 +28,9 @@ PlannedQuery SearchForShare(const logical::Query& query, double share, Search& s
   return {.plan = std::move(whole)};
 }
 
-SqlResult<PlannedQuery> RewriteAndSearch(const logical::Query& query, const SessionState& session,
-                                         Rewriter& rewriter, double share) {
-  Search search(rewriter, session.database.host.knows_types());
+SqlResult<PlannedQuery> RewriteAndSearch(const logical::Query& query, Rewriter& rewriter,
+                                         double share) {
+  Search search(rewriter);
   rewriter.estimate = [&](const logical::NodePtr& node) {
     const Path path = search.PathOf(node, {});
     return Rewriter::Estimate{.rows = path.rows, .cost = path.cost};
@@ -51,13 +51,13 @@ SqlResult<PlannedQuery> PlanQuery(const logical::Query& query, ColumnIds ids, Se
                                   Estimator& estimator, double share) {
   Rewriter rewriter(session, estimator, ids);
   rewriter.may_restart = true;
-  return RewriteAndSearch(query, session, rewriter, share);
+  return RewriteAndSearch(query, rewriter, share);
 }
 
 SqlResult<PlanPtr> PlanQuery(const logical::Query& query, ColumnIds ids, SessionState& session) {
   Estimator estimator(session, nullptr);
   Rewriter rewriter(session, estimator, ids);
-  COT_ASSIGN(PlannedQuery planned, RewriteAndSearch(query, session, rewriter, /*share=*/1));
+  COT_ASSIGN(PlannedQuery planned, RewriteAndSearch(query, rewriter, /*share=*/1));
   return std::move(planned.plan);
 }
 

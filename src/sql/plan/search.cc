@@ -47,10 +47,9 @@ PlanPtr ScanOfRows(PlanPtr rows, std::span<const ColumnId> columns, std::string 
 
 }  // namespace
 
-Search::Search(Rewriter& rewriter, bool reverse_scans)
+Search::Search(Rewriter& rewriter)
     : rewriter_(rewriter),
       estimator_(rewriter.estimator),
-      reverse_scans_(reverse_scans),
       plan_subquery_([this](const Expr& subquery, Layout& around) {
         const bool exists = subquery.subquery == Expr::Subquery::kExists;
         return PlanLevel(*subquery.query, exists ? 1 : Goal::kAll, &around);

@@ -14,7 +14,7 @@ namespace coterie::sql {
 /// search and the rewriter outlive the paths.
 class Search {
  public:
-  Search(Rewriter& rewriter, bool reverse_scans);
+  explicit Search(Rewriter& rewriter);
   Search(const Search&) = delete;
   Search& operator=(const Search&) = delete;
 
@@ -96,7 +96,6 @@ class Search {
 
   Rewriter& rewriter_;
   Estimator& estimator_;
-  const bool reverse_scans_;
   const Layout::PlanSubquery plan_subquery_;
   std::map<ColumnId, std::shared_ptr<const logical::Scan>> scans_;  // by their first columns
   MemberScans member_scans_;

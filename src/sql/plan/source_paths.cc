@@ -60,11 +60,8 @@ Path Search::ScanPath(const NodePtr& scan, const Exprs& conditions, const Goal& 
                       double batch) {
   scans_.try_emplace(scan->scan->first, scan->scan);
   if (scan->scan->table->is_system()) return SystemScanPath(scan, conditions);
-  const ScanRequest request{.scan = *scan->scan,
-                            .conditions = conditions,
-                            .goal = goal,
-                            .batch = batch,
-                            .reverse_scans = reverse_scans_};
+  const ScanRequest request{
+      .scan = *scan->scan, .conditions = conditions, .goal = goal, .batch = batch};
   if (scan->scan->tree != nullptr) return TreeScanPath(request, rewriter_, &member_scans_);
   estimator_.AddScan(*scan->scan);
   return ChooseAccess(request, estimator_, rewriter_.options).value_or(Path());

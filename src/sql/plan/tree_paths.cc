@@ -256,7 +256,6 @@ class TreeScanPlanner {
                               .conditions = conditions,
                               .goal = goal,
                               .batch = plain ? request_.batch : 1,
-                              .reverse_scans = request_.reverse_scans,
                               .tested_above = tested_above};
     return ChooseAccess(request, rewriter_.estimator, rewriter_.options);
   }

@@ -172,14 +172,8 @@ TEST_F(Plpgsql, LargeBodies) {
   EXPECT_EQ(reserved(), 0U);
 }
 
-// Claim: DO stores nothing, so it works before format version 11. A loop then reads its rows ahead
-// of its own writes, and a bad value fails it only when it gets that far.
-TEST_F(Plpgsql, BlocksNeedNoNewFormat) {
-  db_.database().host.has_feature = [](Feature feature) { return HasFeature(10, feature); };
-  const std::string creates =
-      "BEGIN CREATE TYPE mood AS ENUM ('ok'); EXCEPTION WHEN duplicate_object THEN NULL; END";
-  EXPECT_EQ(StateOf(creates), "");
-  EXPECT_EQ(StateOf(creates), "");
+// Claim: a loop does not see its own writes, and a bad value fails it only when it gets that far.
+TEST_F(Plpgsql, LoopsKeepTheirRows) {
   db_.Ask("INSERT INTO t SELECT generate_series(1, 300)");
   EXPECT_EQ(StateOf("DECLARE g int; BEGIN FOR g IN TABLE t LOOP INSERT INTO t VALUES (g + 300); "
                     "END LOOP; END"),

@@ -37,7 +37,6 @@ std::vector<SessionFunction::Output> ChangeOutputs(bool binary) {
 }
 
 SlotCall CurrentWalLsn(Row /*arguments*/, Execution* x) {
-  if (!x->session.database.host.has_feature(Feature::kLogicalReplication)) co_return Datum();
   COT_CO_ASSIGN(const Lsn lsn, co_await CurrentLsn(&x->session));
   co_return LsnDatum(lsn);
 }
@@ -150,8 +149,6 @@ SlotCall EmitMessage(Row a, Execution* x) {
   constexpr std::size_t kKeyBytes = 128;
   SessionState& session = x->session;
   Database& database = session.database;
-  if (!database.host.has_feature(Feature::kLogicalReplication))
-    co_return Refuse("0A000", "logical messages are not supported until all nodes are upgraded");
   catalog::LogicalMessage message;
   message.set_transactional(a[0].boolean());
   message.set_prefix(a[1].text());

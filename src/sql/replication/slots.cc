@@ -266,10 +266,8 @@ Task<SqlResult<Lsn>> StoreNewSlot(SessionState* session, std::string name, SlotR
 
 SqlStatus CheckMayReplicate(const SessionState& session) {
   const Database::Host& host = session.database.host;
-  if (host.services == nullptr || !host.services->hold_history ||
-      !host.has_feature(Feature::kLogicalReplication)) {
-    return Refuse("0A000", "logical replication is not supported until all nodes are upgraded");
-  }
+  if (host.services == nullptr || !host.services->hold_history)
+    return Refuse("0A000", "logical replication is not available on this node");
   // Anyone who can write the catalog can forge a SECURITY DEFINER function.
   const ActorPtr actor = ClusterActor(session);
   if (actor->unrestricted || actor->Has(access::SqlRole::kReplication)) return {};
@@ -340,8 +338,7 @@ Task<SqlStatus> DropSlot(SessionState* session, std::string name, bool waits) {
 
 Task<SqlResult<std::vector<SlotStatus>>> ListSlots(SessionState* session) {
   Database& database = session->database;
-  if (database.host.services == nullptr || !database.host.has_feature(Feature::kLogicalReplication))
-    co_return std::vector<SlotStatus>();
+  if (database.host.services == nullptr) co_return std::vector<SlotStatus>();
   COT_CO_ASSIGN(std::vector<SlotStatus> all, co_await ReadAllSlots(&database));
   std::erase_if(all, [](const SlotStatus& one) { return one.record.temporary() && !one.active; });
   for (SlotStatus& slot : all) {

@@ -168,8 +168,7 @@ class TableAnalyzer {
     parts[0].begin = std::move(begin);
     parts[0].end = PrefixEnd(table_.prefix);
     parts[0].limit = txn::kOnlyValues;
-    if (rate < 1 && session_.database.host.knows_scan_programs())
-      parts[0].program = SampleProgram(rate, /*seed=*/1);
+    if (rate < 1) parts[0].program = SampleProgram(rate, /*seed=*/1);
     Work latest(session_.database, txn::Isolation::kReadCommitted);
     latest.ChargeTo(session_.memory);
     Work& work = request_.work != nullptr ? *request_.work : latest;

@@ -56,7 +56,7 @@ bool MayBeLarge(std::span<const Datum> row) {
 
 Task<SqlStatus> PutLargeRow(Execution* x, const Table* table, std::string key, const Row* row) {
   std::string encoded = EncodeStoredRow(*x, *table, *row);
-  if (encoded.size() <= kInlineRowBytesMax || !x->session.database.host.knows_large_rows()) {
+  if (encoded.size() <= kInlineRowBytesMax) {
     COT_CO_TRY(x->work.Put(std::move(key), std::move(encoded)));
     co_return co_await x->work.Flush();
   }

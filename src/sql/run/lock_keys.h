@@ -11,7 +11,7 @@ namespace coterie::sql {
 
 /// Work::Lock for a statement: waits as long as `lock_timeout` allows, or else for `wait_max`, and
 /// ends when the statement is cancelled. Errors: 55P03, 57014, 40P01, after which the transaction
-/// stays usable from format version 12 on; 40001, 54000.
+/// stays usable; 40001, 54000.
 runtime::Task<SqlResult<Work::Held>> LockKeys(Execution* execution, std::vector<std::string> keys,
                                               txn::LockMode mode = txn::LockMode::kExclusive,
                                               txn::IfLocked if_locked = txn::IfLocked::kWait,

@@ -30,11 +30,6 @@ using runtime::Task;
 
 namespace {
 
-/// Whether a statement's snapshot hides its own writes even after they were sent to the shards.
-bool HidesFlushedWrites(const Execution& x) {
-  return x.session.database.host.has_feature(Feature::kWriteSequences);
-}
-
 /// Rows that RETURNING gave: a statement changes all of its rows before the first is shown.
 class Returned {
  public:
@@ -68,38 +63,12 @@ class InsertCursor final : public Cursor {
  private:
   Task<SqlStatus> Run() {
     if (inserter_.must_begin()) COT_CO_TRY(co_await inserter_.Begin());
-    Memory memory(x_);
-    std::vector<Batch> gathered;
-    SpillFile file(x_);
-    SpillFile::Run spilled;  // what follows them
-    const bool gathers = plan_.gather && !HidesFlushedWrites(x_);
     // A function in the source sees the rows that were inserted before its own.
     const std::size_t want = plan_.calls_writers ? 1 : kBatchRows.value();
     for (;;) {
       COT_CO_ASSIGN(Batch rows, co_await source_->Next(want));
       if (rows.empty()) break;
-      if (gathers && file.IsDue(memory.bytes())) {
-        for (const Row& row : rows) file.Add(row, &spilled);
-        COT_CO_TRY(co_await file.Write());
-      } else if (gathers) {
-        for (const Row& row : rows) COT_CO_TRY(memory.Take(row));
-        gathered.push_back(std::move(rows));
-      } else {
-        COT_CO_TRY(co_await inserter_.Add(std::move(rows), &returned_.rows()));
-      }
-    }
-    for (Batch& rows : gathered) {
       COT_CO_TRY(co_await inserter_.Add(std::move(rows), &returned_.rows()));
-    }
-    while (!spilled.empty()) {
-      COT_CO_ASSIGN(Batch rows, co_await file.Read(&spilled));
-      for (auto at = rows.begin(); at != rows.end();) {
-        const auto end =
-            std::ranges::next(at, static_cast<std::ptrdiff_t>(kBatchRows.value()), rows.end());
-        Batch some(std::make_move_iterator(at), std::make_move_iterator(end));
-        at = end;
-        COT_CO_TRY(co_await inserter_.Add(std::move(some), &returned_.rows()));
-      }
     }
     COT_CO_TRY(co_await inserter_.Finish());
     if (plan_.counts) x_.changed += inserter_.count();
@@ -202,8 +171,7 @@ class ModifyCursor final : public Cursor {
 
   /// The statement's snapshot hides these changes from the rest of its input.
   Task<SqlStatus> ChangeRest() {
-    if (x_.work.isolation() == txn::Isolation::kReadCommitted &&
-        x_.session.database.host.has_feature(Feature::kSpanIntents)) {
+    if (x_.work.isolation() == txn::Isolation::kReadCommitted) {
       x_.locking_scan = lock_->inner.get();
       x_.scan_lock = lock_->targets.front().mode;
       x_.work.BeginLargeWrite(x_.work.isolation(), x_.session.catalog);
@@ -285,7 +253,7 @@ class ModifyCursor final : public Cursor {
       return entry.index->deferrable() || IsExclusion(*entry.index);
     };
     return !ObservesRows(plan_) && !plan_.joins && rules.children.empty() && rules.views.empty() &&
-           std::ranges::none_of(rules.entries, compares_rows) && HidesFlushedWrites(x_) &&
+           std::ranges::none_of(rules.entries, compares_rows) &&
            !x_.work.HasBegun(rules.table->stored.storage());
   }
 
@@ -468,7 +436,6 @@ class ModifyCursor final : public Cursor {
       if (IsLate(changing_ + i, rows[i])) late.push_back(&rows[i]);
     }
     LateLocks out;
-    // Only version 11 has trees, and then locks are always recycled.
     if (plan_.tree != nullptr ||
         (x_.work.recycles_locks() && !x_.work.IsOwn(target.table->prefix))) {
       COT_CO_ASSIGN(std::vector<RowLock> locks, co_await LockFoundRows(&x_, &target, late));
@@ -494,9 +461,6 @@ class ModifyCursor final : public Cursor {
                   co_await TakeLatestRow(&x_, &lock_->targets.front(), lock, row));
     bool wanted = latest == LatestRow::kSame;
     if (latest == LatestRow::kChanged) {
-      // A subquery would see what this statement has written by now.
-      if (ReadsMore() && !HidesFlushedWrites(x_))
-        co_return Refuse("40001", "could not serialize access due to concurrent update");
       values->clear();
       COT_CO_ASSIGN(wanted, co_await RecheckRow(&x_, lock_, outer_, row));
     }

@@ -13,13 +13,13 @@ using runtime::Task;
 
 bool HasTableLock(const Execution& x, Oid table, TableLockMode mode) {
   SchemaLocks* const locks = x.session.schema_locks;
-  return locks == nullptr || !locks->enabled() || !locks->IsNeeded(RelationLock(table, mode));
+  return locks == nullptr || !locks->IsNeeded(RelationLock(table, mode));
 }
 
 Task<SqlStatus> LockReachedTable(Execution* x, Oid root, Oid table, RowAccess access) {
   SchemaLocks* const locks = x->session.schema_locks;
   // Another Work, such as one that looks at the present for a foreign key, has no catalog.
-  if (locks == nullptr || !locks->enabled() || !x->work.linked()) co_return SqlStatus();
+  if (locks == nullptr || !x->work.linked()) co_return SqlStatus();
   for (bool changed = true; changed;) {
     LockList wanted = LocksOfDescendant(*x->session.catalog, root, table, access);
     COT_CO_ASSIGN(changed, co_await locks->TakeAndUse(&x->work, std::move(wanted)));

@@ -43,7 +43,7 @@ void NoteMissingRow(Execution& x, const Table& table) {
 
 /// A serializable transaction needs the lock on the key itself, which stands for its read.
 bool IsTraced(const Work& work, const txn::RowOrigin& origin) {
-  return work.tracks_rows() && work.MustTrace(origin) && !COT_SQL_MUTANT(kLocksKeysNotRows) &&
+  return work.MustTrace(origin) && !COT_SQL_MUTANT(kLocksKeysNotRows) &&
          (work.isolation() != txn::Isolation::kSerializable || origin.own_after() != 0);
 }
 

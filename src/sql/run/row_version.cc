@@ -23,8 +23,7 @@ std::uint32_t HashToRowVersion(std::string_view bytes) {
 
 std::uint32_t OwnRowVersion(Execution& x) {
   std::uint32_t& version = x.work.row_version;
-  if (version != 0 || !x.session.database.host.has_feature(Feature::kSqlRowVersions))
-    return version;
+  if (version != 0) return version;
   std::string origin;
   PutFixed64(origin, static_cast<std::uint64_t>(x.world.WallNow().earliest_ns));
   PutFixed32(origin, static_cast<std::uint32_t>(x.session.start.process));

@@ -35,9 +35,7 @@ Task<SqlResult<Work::Held>> LockAbsentKeysTogether(Execution* x, std::vector<std
                                                    bool of_one_row) {
   // Waiting in key order is sure to make progress.
   constexpr int kAttemptsMax = 4;
-  const bool can_release =
-      keys.size() > 1 && x->session.database.host.has_feature(Feature::kSqlLocks);
-  for (int attempt = 0; can_release && attempt < kAttemptsMax; ++attempt) {
+  for (int attempt = 0; keys.size() > 1 && attempt < kAttemptsMax; ++attempt) {
     const ScopedAssign only_absent(x->work.lock_policy().only_absent,
                                    !COT_SQL_MUTANT(kLocksExistingRows));
     COT_CO_ASSIGN(Work::Held held,
@@ -49,7 +47,7 @@ Task<SqlResult<Work::Held>> LockAbsentKeysTogether(Execution* x, std::vector<std
     x->work.UnlockAbsent(keys);
     COT_CO_TRY(co_await LockAbsentKeys(x, {*busy}));
   }
-  if (can_release) x->work.UnlockAbsent(keys);
+  if (keys.size() > 1) x->work.UnlockAbsent(keys);
   co_return co_await LockAbsentKeys(x, std::move(keys));
 }
 
@@ -75,7 +73,7 @@ Task<SqlStatus> AwaitWritersOfFoundKeys(Execution* x, std::vector<std::string> k
   constexpr std::size_t kOwnKeysMax = 10'000;
   const Work& work = x->work;
   if (work.stands_alone() && !work.locks_rows() && !work.streams() &&
-      work.lock_count() < kOwnKeysMax && x->session.database.host.has_feature(Feature::kSqlLocks)) {
+      work.lock_count() < kOwnKeysMax) {
     COT_CO_TRY(co_await LockAbsentKeys(x, std::move(keys)));
   }
   co_return SqlStatus();
@@ -512,9 +510,7 @@ Task<SqlStatus> TableWriter::Prefetch(const Batch* rows, const Arbiters* arbiter
     }
   }
   COT_CO_TRY(co_await AwaitWritersOfFoundKeys(&x_, std::move(found_keys)));
-  if (!finds_rows || !locks_unique_keys() ||
-      !x_.session.database.host.has_feature(Feature::kSqlLocks))
-    co_return co_await Fetch(std::move(keys), lock);
+  if (!finds_rows || !locks_unique_keys()) co_return co_await Fetch(std::move(keys), lock);
   // Clients avoid deadlocks by sorting on the arbiter, which is not the order of these keys. So
   // after a conflict, the rows take their locks one after the other.
   COT_CO_ASSIGN(Work::Held held, co_await TryLockAllKeys(&x_, keys, *lock));

@@ -107,18 +107,13 @@ Task<Result<activity::Report>> Server::AskNodes(activity::Request request) {
       co_await runtime::Yield(world_.executor());
       continue;
     }
-    const bool old = parts[i].error().code == ErrorCode::kUnimplemented;
-    all.add_gaps(
-        fmt::format("node {} {}", map->nodes.at(nodes[i]).name,
-                    old ? "cannot be asked until all nodes are upgraded" : "did not respond"));
+    all.add_gaps(fmt::format("node {} did not respond", map->nodes.at(nodes[i]).name));
   }
   co_return all;
 }
 
 Task<Result<activity::Report>> Server::AskNode(NodeId node, const activity::Request* request) {
   if (node == directory_.self()) co_return co_await AskReactors(*request);
-  if (!HasFeature(directory_.map()->active_version, Feature::kSqlActivity))
-    co_return Fail(ErrorCode::kUnimplemented);
   if (peers_ == nullptr) co_return Fail(ErrorCode::kConnectFailed);
   COT_CO_ASSIGN(const std::string answer, co_await peers_->Call(node, node::Method::kSqlActivity,
                                                                 request->SerializeAsString(),

@@ -126,7 +126,6 @@ Task<SqlStatus> AnalyzeAndPublish(SessionState* state, Work* work, AnalysisReque
 Task<SqlResult<TablePtr>> LockAnalyzedTable(SqlSession* session, const PgQuery__VacuumStmt* s,
                                             TablePtr table) {
   SchemaLocks& locks = session->schema_locks();
-  if (!locks.enabled()) co_return table;
   const bool skips = std::ranges::any_of(COT_NODES(s, options), [](const Node* node) {
     return std::string_view(node->def_elem->defname) == "skip_locked" &&
            IsOptionOn(*node->def_elem).value_or(false);

@@ -348,7 +348,7 @@ bool EndsTransaction(const Node* statement) {
 SqlStatus PrepareCommand(SqlSession& session, Statement* statement) {
   const Node* const node = statement->node();
   const auto kind = node->node_case;
-  statement->writes = Definer::Takes(node) || IsRoleStatement(session.state(), *node) ||
+  statement->writes = Definer::Takes(node) || IsRoleStatement(*node) ||
                       kind == COT_NODE(CREATEDB_STMT) || kind == COT_NODE(DROPDB_STMT);
   statement->may_write = kind == COT_NODE(DO_STMT);
   if (kind == COT_NODE(EXECUTE_STMT)) {
@@ -407,8 +407,7 @@ CommandTask RunCommand(SqlSession* session, StatementPtr statement, Row paramete
   if (node->node_case == COT_NODE(INDEX_STMT) && node->index_stmt->concurrent)
     co_return co_await CreateIndexOnline(session, statement);
   if (IsConcurrentReindex(*node)) co_return co_await ReindexOnline(session, statement);
-  if (IsRoleStatement(session->state(), *node))
-    co_return co_await RunRoleCommand(session, statement);
+  if (IsRoleStatement(*node)) co_return co_await RunRoleCommand(session, statement);
   if (node->node_case == COT_NODE(CREATE_TABLE_AS_STMT)) {
     COT_CO_ASSIGN(const StatementPtr resolved,
                   co_await ResolveCreateTableAs(session, statement, std::move(parameters)));

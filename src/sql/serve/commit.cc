@@ -4,9 +4,6 @@
 #include <string>
 #include <utility>
 
-#include "sql/catalog/building.h"
-#include "sql/catalog/inheritance.h"
-#include "sql/catalog/layout.h"
 #include "sql/catalog/publications.h"
 #include "sql/effects/committing.h"
 #include "sql/mutants.h"
@@ -19,69 +16,12 @@
 #include "sql/state/log_trimming.h"
 #include "sql/state/statistics/statistics_cache.h"
 #include "sql/state/vector_indexes.h"
-#include "sql/types/names.h"
-#include "sql/types/user_types.h"
 
 namespace coterie::sql {
 
 using runtime::Task;
 
 namespace {
-
-/// Without its privileges, which each statement checks against the newest catalog.
-catalog::Relation WithoutPrivileges(catalog::Relation relation) {
-  relation.clear_security();
-  for (catalog::Column& column : *relation.mutable_columns()) column.clear_acl();
-  return relation;
-}
-
-/// The constraints of the domains within the columns' types, and the fields of composite ones.
-std::string TypeRulesOf(const Catalog& catalog, const Table& table) {
-  std::string out;
-  std::set<Oid> seen;
-  std::vector<Oid> types;
-  const auto add_columns = [&types](const Table& of) {
-    for (const catalog::Column& column : of.stored.columns()) types.push_back(column.type());
-  };
-  for (add_columns(table); !types.empty();) {
-    const Oid type = types.back();
-    types.pop_back();
-    if (type < kFirstUserOid || !seen.insert(type).second) continue;
-    if (IsCatalogArray(type)) {
-      types.push_back(ElementOf(type));
-    } else if (const DomainPtr domain = catalog.FindDomain(type)) {
-      out += domain->not_null() ? 'n' : '-';
-      for (const catalog::Check& check : domain->checks()) out += check.SerializeAsString();
-      types.push_back(domain->base());
-    } else if (const TablePtr row = catalog.FindRowType(type)) {
-      out += std::to_string(row->stored.columns_size());
-      add_columns(*row);
-    }
-  }
-  return out;
-}
-
-/// All that decides what is written with a table's rows, and where it is looked whether those that
-/// they refer to are there.
-std::string RulesIn(const Catalog& catalog, Oid oid) {
-  const TablePtr table = catalog.Find(oid);
-  if (table == nullptr) return "";
-  catalog::Relation stored = WithoutPrivileges(table->stored);
-  for (catalog::Index& index : *stored.mutable_indexes()) index.set_predicate(PredicateOf(index));
-  std::string out = stored.SerializeAsString() + TypeRulesOf(catalog, *table);
-  for (const catalog::ForeignKey& key : table->stored.foreign_keys()) {
-    const TablePtr parent = catalog.Find(key.table());
-    if (parent == nullptr) continue;
-    for (const TablePtr& one : TableAndDescendants(catalog, parent)) out += one->prefix;
-  }
-  std::vector<TablePtr> referenced = PartitionAncestors(catalog, *table);
-  referenced.push_back(table);
-  for (const TablePtr& one : referenced) {
-    for (const TablePtr& other : catalog.ReferencingTables(one->oid()))
-      out += WithoutPrivileges(other->stored).SerializeAsString();
-  }
-  return out;
-}
 
 // The records of the change log are read with the types that the table has at the commit.
 bool HasRetypedLoggedRows(const Catalog& catalog, const Work& work, const TablePtr& table) {
@@ -111,38 +51,13 @@ SqlStatus CheckRewritesOfPublishedTables(const SessionState& session, const Work
 
 }  // namespace
 
-SqlStatus SqlSession::CheckWrittenTables(const Work& work, const Catalog& now) {
-  for (const auto& [table, then] : work.written()) {
-    // No other session can change a temporary table.
-    if (table >= kFirstTemporaryOid || then->version() == now.version()) continue;
-    if (RulesIn(*then, table) != RulesIn(now, table) && !COT_SQL_MUTANT(kTablesChange))
-      return TableHasChanged();
-  }
-  return {};
-}
-
 Task<SqlStatus> SqlSession::CheckTables(Work* work, bool may_lease) {
-  if (schema_locks_.enabled() && (work->has_written() || work->trusts()) &&
-      (work->relies_on_table_locks || state_.catalog_changed ||
-       work->isolation() != txn::Isolation::kSerializable)) {
+  if (!work->has_written() && !work->trusts()) co_return SqlStatus();
+  if (work->relies_on_table_locks || state_.catalog_changed ||
+      work->isolation() != txn::Isolation::kSerializable) {
     co_return co_await schema_locks_.PrepareCommit(work, may_lease);
   }
-  // Work::Commit checks the version that a schema change began with.
-  if ((!work->has_written() && !work->trusts()) || state_.catalog_changed) co_return SqlStatus();
-  if (work->isolation() == txn::Isolation::kSerializable)
-    co_return co_await work->KeepCatalogUntilCommit();
-  if (const CatalogPtr leased = may_lease ? work->CommitUnderLease() : nullptr)
-    co_return CheckWrittenTables(*work, *leased);
-  // Schema changes and transactions that only write rows wait in the same lock queue.
-  COT_CO_ASSIGN(const std::uint64_t version,
-                co_await work->LockCatalogVersion(txn::LockMode::kShared));
-  const auto is_known = [&version](const auto& table) {
-    return table.second->version() == version;
-  };
-  if (std::ranges::all_of(work->written(), is_known)) co_return SqlStatus();
-  COT_CO_TRY(work->BeginStatement());
-  COT_CO_ASSIGN(const CatalogPtr now, co_await state_.database.CatalogOf(work));
-  co_return CheckWrittenTables(*work, *now);
+  co_return co_await work->KeepCatalogUntilCommit();
 }
 
 void SqlSession::NoteDefinitions(const Catalog& before) {
@@ -166,15 +81,13 @@ void SqlSession::Close(bool committed) {
   });
   SessionActivity& activity = state_.activity;
   activity.EndTransaction(committed);
-  activity.holds_catalog_turn = false;
   if (state_.catalog_changed && !committed) state_.database.usage().ForgetUncommitted();
   if (const std::uint64_t id = std::exchange(activity.transaction_id, 0); id != 0)
     ends_id_ = state_.database.transaction_ids().End(id, committed);
   ++generation_;
   EndPortals(0);
   turn_.reset();
-  table_locks_.Release();
-  replaced_work_.reset();
+  fences_.Release(0);
   savepoints_.clear();
   saved_settings_.reset();
   state_.deferred = {};
@@ -237,7 +150,7 @@ Task<SqlStatus> SqlSession::Commit() {
       awaited = work->effects();
     TransactionIds& ids = state_.database.transaction_ids();
     const std::uint64_t id = work->has_written() ? state_.activity.transaction_id : 0;
-    if (done && work->has_written()) done = co_await table_locks_.PrepareCommit(work.get());
+    if (done && work->has_written()) done = co_await fences_.Confirm();
     if (done) done = co_await CheckTables(work.get(), /*may_lease=*/true);
     if (done) done = state_.database.locks().Check(state_);
     if (done && id != 0) done = ids.MarkCommit(id, work.get());

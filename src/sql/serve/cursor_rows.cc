@@ -72,15 +72,11 @@ Task<SqlStatus> CursorRows::Read(std::int64_t count) {
   const std::size_t limit = std::min(static_cast<std::size_t>(count), kBatchRows.value());
   if (history_ == History::kAll) COT_CO_TRY(BeginStore());
   failed_ = true;
-  if (error_) co_return std::unexpected(*error_);
   COT_CO_ASSIGN(Rows some, co_await source_->Fetch(limit));
   if (some.done) source_.reset();
   read_ += std::ssize(some.rows);
   if (store_) {
-    for (Row& row : some.rows) {
-      stored_bytes_ += BytesOfRow(row);
-      COT_CO_TRY(store_->Add(std::move(row)));
-    }
+    for (Row& row : some.rows) COT_CO_TRY(store_->Add(std::move(row)));
     COT_CO_TRY(co_await store_->Write());
   } else {
     const std::size_t kept = history_ == History::kRecent ? kRecentCursorBytes.value() : 0;
@@ -109,26 +105,6 @@ Task<SqlStatus> CursorRows::Hold() {
   COT_CO_TRY(co_await ReadTo(kAllCursorRows, kAllCursorRows));
   execution_->ReleaseSpareMemory();
   held_ = true;
-  co_return SqlStatus();
-}
-
-Task<SqlStatus> CursorRows::ReadAhead() {
-  constexpr std::size_t kReadAheadBytesMax = 64U << 20;
-  // Rows are locked no sooner than they are fetched.
-  if (source_ == nullptr || query_->locks || !CheckUsable() || std::exchange(has_read_ahead_, true))
-    co_return SqlStatus();
-  const ScopedAssign running(running_, true);
-  COT_CO_TRY(BeginStore());
-  for (const std::size_t before = stored_bytes_;
-       source_ != nullptr && stored_bytes_ - before < kReadAheadBytesMax;) {
-    SqlStatus read = co_await Read(kAllCursorRows);
-    if (read) continue;
-    // A bad value fails the FETCH that gets that far, not the statement that writes.
-    if (!read.error().state.starts_with("22")) co_return read;
-    error_ = std::move(read.error());
-    failed_ = false;
-    break;
-  }
   co_return SqlStatus();
 }
 

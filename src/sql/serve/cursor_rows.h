@@ -39,8 +39,6 @@ class CursorRows final : public Portal {
 
   /// Computes the remaining rows, which spill to disk. Errors: those of the query.
   runtime::Task<SqlStatus> Hold();
-  /// See ReadCursorsAhead.
-  runtime::Task<SqlStatus> ReadAhead();
   /// As FETCH; `keeps_rows` false: as MOVE. Errors: 55000, 53200, those of the query.
   runtime::Task<SqlResult<NestedResult>> Move(CursorMove move, bool keeps_rows);
 
@@ -67,7 +65,6 @@ class CursorRows final : public Portal {
   const History history_;
   std::unique_ptr<StatementPortal> source_;  // null: all rows were read
   std::int64_t read_ = 0;
-  std::size_t stored_bytes_ = 0;
   std::int64_t forgotten_ = 0;  // the rows before those of `recent_` or `store_`
   std::deque<Row> recent_;      // unless there is a store
   std::size_t recent_bytes_ = 0;
@@ -82,8 +79,6 @@ class CursorRows final : public Portal {
   bool held_ = false;
   bool running_ = false;
   bool failed_ = false;
-  bool has_read_ahead_ = false;
-  std::optional<SqlError> error_;  // that ReadAhead has found behind the rows that were read
 };
 
 }  // namespace coterie::sql

@@ -248,15 +248,6 @@ SqlResult<CommandAnswer> RunClose(SessionState& session, std::string_view name) 
   return CommandAnswer{.tag = "CLOSE CURSOR ALL"};
 }
 
-Task<SqlStatus> ReadCursorsAhead(SessionState* session) {
-  if (session->database.host.has_feature(Feature::kWriteSequences)) co_return SqlStatus();
-  std::vector<std::shared_ptr<CursorRows>> open;
-  for (const auto& [name, cursor] : session->cursors)
-    open.push_back(std::static_pointer_cast<CursorRows>(cursor.portal));
-  for (const std::shared_ptr<CursorRows>& rows : open) COT_CO_TRY(co_await rows->ReadAhead());
-  co_return SqlStatus();
-}
-
 bool OutlivesTransaction(const SessionState::Cursor& cursor) {
   return cursor.pinned || (cursor.held && !RowsOfCursor(cursor).is_reading());
 }

@@ -37,9 +37,6 @@ runtime::Task<SqlStatus> HoldPinnedCursors(SessionState* session);
 runtime::Task<SqlResult<bool>> HoldDeclaredCursors(SessionState* session);
 bool OutlivesTransaction(const SessionState::Cursor& cursor);
 
-/// To be called before a statement writes. Before format version 11, a snapshot cannot leave out
-/// writes that were flushed, so open cursors read their remaining rows, up to 64 MiB each.
-runtime::Task<SqlStatus> ReadCursorsAhead(SessionState* session);
 /// Error: 55006, `definition` has removed or rewritten a table of `before` that an open cursor or a
 /// running statement uses, or has altered one of the latter or one of its partitions.
 SqlStatus CheckTablesInUse(const SessionState& session, const Catalog& before,

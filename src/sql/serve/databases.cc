@@ -15,7 +15,7 @@
 #include "sql/define/security/grant_clause.h"
 #include "sql/serve/database_keyspaces.h"
 #include "sql/serve/database_options.h"
-#include "sql/serve/grant_checks.h"
+#include "sql/serve/database_revokes.h"
 #include "sql/state/key_grants.h"
 #include "sql/state/object_rights.h"
 #include "sql/state/rights.h"
@@ -27,16 +27,6 @@ namespace coterie::sql {
 using runtime::Task;
 
 namespace {
-
-SqlStatus CheckHasDatabaseOptions(const SessionState& session, std::string_view what) {
-  if (session.database.host.has_feature(Feature::kSqlDatabaseOptions)) return {};
-  return Refuse("0A000", fmt::format("{} is not supported before all nodes are upgraded", what));
-}
-
-SqlStatus CheckDatabaseFlags(const SessionState& session, const DatabaseOptions& options) {
-  if (options.is_template != true && options.allows_connections != false) return {};
-  return CheckHasDatabaseOptions(session, "IS_TEMPLATE or ALLOW_CONNECTIONS");
-}
 
 /// A restore of the users leaves these for each database of its backup, which may never follow.
 void ForgetDatabaseAccess(const std::string& database, access::Users& users) {
@@ -83,7 +73,6 @@ SqlResult<std::string> ChooseTemplate(const SessionState& session, std::string n
   const bool is_marked = IsTemplateDatabase(session, name);
   // Earlier releases ignore a database that merely has one of these names.
   if (name == "template0" || (name == "template1" && !is_marked)) return "";
-  COT_TRY(CheckHasDatabaseOptions(session, "a database as a template"));
   COT_TRY(CheckDatabaseExists(session, name));
   if (is_marked || CheckOwnsDatabase(session, name)) return name;
   return Refuse("42501", fmt::format("permission denied to copy database \"{}\"", name));
@@ -102,7 +91,6 @@ SqlError PartialLocaleWarning(const catalog::Locale& locale) {
 Task<SqlStatus> CreateWithOptions(SessionState* session, std::string name,
                                   DatabaseOptions options) {
   const Database::Host& host = session->database.host;
-  COT_CO_TRY(CheckDatabaseFlags(*session, options));
   if (options.is_template == true) COT_CO_TRY(CheckMayMarkTemplate(*session, name));
   NewDatabase wanted{.name = name, .check_running = [session] { return session->CheckRunning(); }};
   COT_CO_ASSIGN(wanted.source, ChooseTemplate(*session, options.source));
@@ -116,14 +104,12 @@ Task<SqlStatus> CreateWithOptions(SessionState* session, std::string name,
   COT_CO_ASSIGN(const catalog::Locale locale, LocaleOfOptions(options, inherited));
   if (!wanted.source.empty() && !IsSameLocale(locale, inherited))
     co_return Refuse("22023", "the new locale is incompatible with that of the template database");
-  if (!locale.icu().empty()) COT_CO_TRY(CheckHasDatabaseOptions(*session, "an ICU locale"));
-  if (host.has_feature(Feature::kSqlDatabaseOptions)) wanted.locale = locale;
+  wanted.locale = locale;
   const bool warns = wanted.source.empty() && !IsSameLocale(wanted.locale, {});
   COT_CO_TRY(co_await host.create_database(std::move(wanted)));
   if (warns) session->Notice("WARNING", PartialLocaleWarning(locale));
   const bool admits_public = host.has_feature(Feature::kSqlPublicConnect);
-  if (HasOwnership(*session))
-    AddRoleChange(*session, DatabaseRecordChange(name, options, locale, admits_public));
+  AddRoleChange(*session, DatabaseRecordChange(name, options, locale, admits_public));
   co_return SqlStatus();
 }
 
@@ -156,7 +142,6 @@ SqlStatus CheckMayDropDatabase(const SessionState& session, const std::string& n
 
 SqlStatus CheckMayRenameDatabase(const SessionState& session, const std::string& from,
                                  const std::string& to) {
-  COT_TRY(CheckHasDatabaseOptions(session, "ALTER DATABASE ... RENAME"));
   COT_TRY(CheckDatabaseExists(session, from));
   // The old name is lost as by a DROP, and the new one is taken as by a CREATE.
   if (!CheckMayDropDatabase(session, from) ||
@@ -304,7 +289,6 @@ SqlStatus AlterDatabase(SessionState& session, const PgQuery__AlterDatabaseStmt&
              ReadDatabaseOptions(COT_NODES(&s, options), /*creates=*/false));
   COT_TRY(CheckDatabaseExists(session, s.dbname));
   COT_TRY(CheckOwnsDatabase(session, s.dbname));
-  COT_TRY(CheckDatabaseFlags(session, options));
   if (options.allows_connections == false && session.start.database == s.dbname)
     return Refuse("22023", "cannot disallow connections for current database");
   if (options.is_template == true) COT_TRY(CheckMayMarkTemplate(session, s.dbname));
@@ -323,7 +307,7 @@ SqlStatus ChangeDatabaseOwner(SessionState& session, const PgQuery__AlterOwnerSt
   const bool may_give = actor->roles.contains(from) &&
                         actor->Has(access::SqlRole::kCreateDatabase) &&
                         IsMemberOf(session, *actor, to);
-  if (from == to && HasOwnership(session)) return {};
+  if (from == to) return {};
   if (!actor->administers && !may_give) return DenyOwnership("database", name);
   SetDatabaseOwner(session, name, to);
   return {};
@@ -334,7 +318,8 @@ SqlStatus GrantOnDatabases(SessionState& session, const PgQuery__GrantStmt& s) {
              ReadGrantClause(s, session, AllPrivilegesOf(AclKind::kDatabase), "database"));
   for (const Node* node : COT_NODES(&s, objects))
     COT_TRY(GrantOnDatabase(session, clause, std::string(WordOf(node))));
-  return clause.is_grant || clause.grant_option ? SqlStatus() : CheckRevokedOnDatabases(s, session);
+  return clause.is_grant || clause.grant_option ? SqlStatus()
+                                                : CheckRevokedOnDatabases(s, clause, session);
 }
 
 }  // namespace coterie::sql

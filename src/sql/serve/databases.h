@@ -23,7 +23,7 @@ bool RenamesDatabase(const Node& statement);
 SqlStatus AlterDatabase(SessionState& session, const PgQuery__AlterDatabaseStmt& statement);
 /// ALTER DATABASE ... OWNER TO. Errors: 3D000, 42704, 42501.
 SqlStatus ChangeDatabaseOwner(SessionState& session, const PgQuery__AlterOwnerStmt& statement);
-/// GRANT and REVOKE ON DATABASE, from format version 11 on. Errors: 42501, 42704, 0LP01, 0A000.
+/// GRANT and REVOKE ON DATABASE. Errors: 42501, 42704, 0LP01, 0A000.
 SqlStatus GrantOnDatabases(SessionState& session, const PgQuery__GrantStmt& statement);
 
 }  // namespace coterie::sql

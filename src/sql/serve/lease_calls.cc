@@ -36,8 +36,7 @@ void Server::ShareLeases(Database* database, const std::string& name) {
   };
   database->host.node = directory_.self().value;
   database->host.may_lease = [this, name] {
-    return HasFeature(directory_.map()->active_version, Feature::kCatalogLeases) &&
-           world_.BootNow() >= started_ + CatalogLease::kQuarantine &&
+    return world_.BootNow() >= started_ + CatalogLease::kQuarantine &&
            !control_.IsBeingRestored(name);
   };
   database->host.revoke_leases = [this, name](std::uint64_t node, Instant deadline) {

@@ -51,7 +51,7 @@ bool HasRenamedTables(const Statement& statement, const Catalog& now) {
 
 bool SqlSession::TryTableLocks(const Statement& statement, const PlanVariant* variant) {
   const StatementLocks& wanted = statement.table_locks;
-  if (wanted.named.empty() || !schema_locks_.enabled()) return true;
+  if (wanted.named.empty()) return true;
   // It gets its locks when it has been bound again.
   if (HasRenamedTables(statement, *state_.catalog)) return true;
   if (!schema_locks_.TryTake(wanted.named)) return false;

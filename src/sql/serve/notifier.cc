@@ -86,9 +86,9 @@ Task<void> Notifier::WatchMembers() {
 Task<void> Notifier::WatchSender(NodeId sender, bool joined) {
   // The reports repeat: the node may still commit, and new listeners have not had them.
   constexpr int kFailuresMax = 3, kPollsBetweenReports = 20;
-  // These replace the start of a node that serves no SQL, and of an earlier release.
-  constexpr std::uint64_t kNoNotifier = 0, kUnknownStart = 1;
-  int failures = 0, unknown_starts = 0;
+  // It replaces the start of a node that serves no SQL.
+  constexpr std::uint64_t kNoNotifier = 0;
+  int failures = 0;
   for (bool is_first = true; std::ranges::count(around_.others(), sender) > 0; is_first = false) {
     std::string no_parts;
     PutVarint(no_parts, 0);
@@ -96,12 +96,11 @@ Task<void> Notifier::WatchSender(NodeId sender, bool joined) {
         sender, node::Method::kNotify, std::move(no_parts), around_.world.Now() + kPatience);
     if (reply || reply.error().code == ErrorCode::kUnimplemented) {
       std::string_view rest = reply ? std::string_view(*reply) : std::string_view();
-      const std::uint64_t start = reply ? GetVarint(rest).value_or(kUnknownStart) : kNoNotifier;
+      const std::uint64_t start = GetVarint(rest).value_or(kNoNotifier);
       Heard& known = watched_[sender];
-      const bool is_new = start != known.start || (start <= kUnknownStart && failures > 0);
+      const bool is_new = start != known.start || (start == kNoNotifier && failures > 0);
       if (is_new) known = {.start = start, .next = GetVarint(rest).value_or(0) + 1};
-      const bool is_due = start == kUnknownStart && ++unknown_starts % kPollsBetweenReports == 0;
-      if (is_first ? joined : is_new || is_due) around_.sender_stopped();
+      if (is_first ? joined : is_new) around_.sender_stopped();
       failures = 0;
     } else if (++failures % kPollsBetweenReports == kFailuresMax) {
       around_.sender_stopped();

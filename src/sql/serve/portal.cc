@@ -14,7 +14,6 @@
 #include "sql/scoped_assign.h"
 #include "sql/serve/commands.h"
 #include "sql/serve/cursors.h"
-#include "sql/serve/online_index.h"
 #include "sql/state/advisory_locks.h"
 #include "sql/state/past_reads.h"
 #include "sql/state/rights.h"
@@ -185,9 +184,8 @@ void StatementPortal::ExpectPartialFetch() {
   if (!statement_->selects || statement_->writes) return;
   // Without a fixed snapshot, only a sort gives a slow client the rows of one moment. A
   // serializable transaction that may write has none.
-  if (!state.database.host.has_feature(Feature::kFixedSnapshots) ||
-      (IsolationOf(state.settings.Get("transaction_isolation")) == txn::Isolation::kSerializable &&
-       !state.settings.IsOn("transaction_read_only"))) {
+  if (IsolationOf(state.settings.Get("transaction_isolation")) == txn::Isolation::kSerializable &&
+      !state.settings.IsOn("transaction_read_only")) {
     return;
   }
   share_ = kUndeclaredShare;
@@ -239,13 +237,11 @@ SqlStatus StatementPortal::RecheckRights() {
 Task<SqlStatus> StatementPortal::Start() {
   SessionState& state = session_.state();
   if (AreRightsStale(state)) COT_CO_TRY(co_await RefreshRights(&state));
-  const bool table_locks = NeedsTableLocks(state, *statement_);
-  if (table_locks) COT_CO_TRY(co_await session_.LockTablesOf(statement_.get()));
   // Who copies has rows only once, and who locks them wants no others to: they wait rather than
   // begin anew, as who has already had to begin anew does.
   // A volatile routine may lock too, and each of its statements must see the latest rows.
-  const bool waits = statement_->locks || table_locks || statement_->may_write ||
-                     (contended_ && statement_->writes);
+  const bool waits =
+      statement_->locks || statement_->may_write || (contended_ && statement_->writes);
   const bool at_once = session_.is_alone() && statement_->copy_plan == nullptr &&
                        (!waits || statement_->calls_redis);  // which needs it to be serializable
   // The plan decides how the catalog's version is checked, so it is chosen first if it can be.
@@ -271,9 +267,6 @@ Task<SqlStatus> StatementPortal::Start() {
   session_.schema_locks().BeginUse(work);
   rights_revision_ = RightsRevision(state);
   COT_CO_TRY(CheckPopulated(*state.catalog, statement_->uses));
-  // Enter may have found a newer catalog.
-  if (!table_locks && NeedsTableLocks(state, *statement_))
-    COT_CO_TRY(co_await session_.LockTablesOf(statement_.get()));
   if (statement_->copy_plan != nullptr && session_.is_alone()) work->NoteSingleStatement();
   ChooseShortcuts(*work);
   if (!defers_confirmation_ && HasLocksToConfirm() && MayReachWrittenTable(*work))
@@ -318,12 +311,6 @@ Task<SqlStatus> StatementPortal::StartNested(bool as_cursor) {
   COT_CO_TRY(CheckAllowed());
   rights_revision_ = RightsRevision(state);
   COT_CO_TRY(CheckPopulated(*state.catalog, statement_->uses));
-  if (NeedsTableLocks(state, *statement_)) {
-    COT_CO_TRY(co_await session_.LockTablesOf(statement_.get()));
-    // It must see what the previous holder has committed.
-    if (!nested_->read_only && work.isolation() == txn::Isolation::kReadCommitted)
-      COT_CO_TRY(work.BeginStatement());
-  }
   variant_ = statement_->plans->Find(state, values_, share_);
   if (variant_ == nullptr) COT_CO_TRY(co_await MakeVariant());
   if (!session_.TryTableLocks(*statement_, variant_.get())) {
@@ -352,14 +339,7 @@ Task<SqlStatus> StatementPortal::RunCommandOnce() {
   if (!session_.TryTableLocks(*statement_))
     COT_CO_TRY(co_await session_.AwaitTableLocks(statement_.get()));
   if (!statement_->table_locks.named.empty()) session_.schema_locks().Use(nullptr);
-  // Without table locks, an index that writers have kept from being built is built online.
-  const bool online = contended_ && !session_.schema_locks().enabled();
-  const auto kind = statement_->node()->node_case;
-  auto answered = online && kind == COT_NODE(INDEX_STMT) ? CreateIndexOnline(&session_, statement_)
-                  : online && kind == COT_NODE(REINDEX_STMT)
-                      ? ReindexOnline(&session_, statement_)
-                      : RunCommand(&session_, statement_, values_, atomic);
-  SqlResult<CommandAnswer> answer = co_await std::move(answered);
+  SqlResult<CommandAnswer> answer = co_await RunCommand(&session_, statement_, values_, atomic);
   if (!answer) co_return co_await DiagnoseDamage(&session_.state(), std::move(answer.error()));
   ready_ = std::move(answer->rows);
   command_memory_ = std::move(answer->memory);
@@ -412,7 +392,7 @@ Task<SqlStatus> StatementPortal::RunOnce() {
     SqlStatus done = co_await Gather(1);
     if (defers_confirmation_ && EndDeferring(done))
       COT_CO_TRY(co_await session_.work()->ConfirmLocks());
-    if (!done && session_.schema_locks().enabled() && session_.schema_locks().is_behind() &&
+    if (!done && session_.schema_locks().is_behind() &&
         MayHaveMissedRefresh(*statement_, session_.work(), done.error())) {
       Reset();
       COT_CO_TRY(co_await session_.CatchUp(/*between_statements=*/true));
@@ -497,7 +477,6 @@ Task<SqlResult<Portal::Rows>> StatementPortal::Fetch(std::size_t limit) {
   if (resumes && !nested_ && HasLocksToConfirm())
     COT_CO_TRY(co_await session_.work()->ConfirmLocks());
   if (!std::exchange(started_, true)) {
-    if (statement_->writes && !state.cursors.empty()) COT_CO_TRY(co_await ReadCursorsAhead(&state));
     // A routine that asks for a whole batch goes on to the end.
     if (limit > 0 && (!nested_ || limit < kBatchRows.value())) ExpectPartialFetch();
     COT_CO_TRY(co_await RunFirst());
@@ -564,7 +543,6 @@ Task<SqlStatus> StatementPortal::Take(std::vector<Row> rows) {
   const ScopedAssign running(session_.state().running, &running_);
   if (!std::exchange(started_, true)) {
     session_.state().BeginNotices();
-    COT_CO_TRY(co_await ReadCursorsAhead(&session_.state()));
     COT_CO_TRY(co_await Start());
   }
   if (generation_ != session_.generation())

@@ -52,8 +52,7 @@ SqlStatus SqlSession::MayPrepare(std::string_view gid) const {
       })) {
     return Cannot("holds advisory locks until it ends");
   }
-  if (table_locks_.is_holding() || schema_locks_.holds_explicit())
-    return Cannot("holds table locks");
+  if (schema_locks_.holds_explicit()) return Cannot("holds table locks");
   if (state_.activity.transaction_id != 0) return Cannot("has asked for its transaction ID");
   if (work_->shares_rows()) return Cannot("has locked rows FOR SHARE or FOR KEY SHARE");
   if (work_->isolation() == txn::Isolation::kSerializable &&

@@ -53,12 +53,10 @@ constexpr std::pair<std::string_view, SqlRole::Attribute> kRoleAttributes[] = {
     {"isreplication", SqlRole::kReplication},
     {"bypassrls", SqlRole::kBypassRowSecurity}};
 
-SqlResult<std::uint32_t> ConnectionLimitOf(int limit, const SessionState& session) {
+SqlResult<std::uint32_t> ConnectionLimitOf(int limit) {
   if (limit == -1) return 0U;
   if (limit < 0) return Refuse("22023", fmt::format("invalid connection limit: {}", limit));
   if (limit == 0) return Refuse("0A000", "CONNECTION LIMIT 0 is not supported: use NOLOGIN");
-  if (!session.database.host.knows_user_limits())
-    return Refuse("0A000", "before all nodes are upgraded, CONNECTION LIMIT is not supported");
   return static_cast<std::uint32_t>(limit);
 }
 
@@ -111,7 +109,7 @@ SqlResult<RoleOptions> ReadRoleOptions(Nodes options, const std::string& role,
     } else if (name == "superuser") {
       out.superuser = on;
     } else if (name == "connectionlimit") {
-      COT_ASSIGN(out.connections_max, ConnectionLimitOf(value->integer->ival, session));
+      COT_ASSIGN(out.connections_max, ConnectionLimitOf(value->integer->ival));
     } else if (name == "validUntil") {
       COT_ASSIGN(out.valid_until_s, ValidUntilOf(WordOf(value), session));
     } else if (name == "addroleto" || name == "rolemembers" || name == "adminmembers") {
@@ -207,7 +205,7 @@ using OtherCatalogs = std::vector<std::pair<std::string, CatalogPtr>>;
 runtime::Task<SqlResult<OtherCatalogs>> ReadOtherCatalogs(SessionState* session) {
   OtherCatalogs out;
   const Database::Host& host = session->database.host;
-  if (!HasOwnership(*session) || !host.catalog_of) co_return out;
+  if (!host.catalog_of) co_return out;
   const std::vector<std::string> names = host.databases();
   for (const std::string& name : names) {
     if (name == session->start.database) continue;
@@ -264,9 +262,7 @@ SqlStatus CreateRole(SessionState& session, const PgQuery__CreateRoleStmt& s) {
   if (MarksSqlLogins(session)) options.set |= SqlRole::kSqlLogin;
   // The transaction may store the id in the catalog, so it cannot be drawn at the commit.
   runtime::World& world = session.database.world();
-  const RoleId id = HasOwnership(session)
-                        ? DrawRoleId(VisibleUsers(session), [&] { return world.random().Next(); })
-                        : 0;
+  const RoleId id = DrawRoleId(VisibleUsers(session), [&] { return world.random().Next(); });
   COT_TRY(TryRoleChange(session, [name, options, id](access::Users& users) {
     if (FindPrincipal(users, name) || FindPrincipal(users, id)) return Refusal::kRoleExists;
     const Refusal added = options.need_user() ? AddUser(users, name, {}) : AddRole(users, name);
@@ -309,7 +305,6 @@ SqlStatus AlterRole(SessionState& session, const PgQuery__AlterRoleStmt& s) {
 }
 
 SqlStatus RenameRole(SessionState& session, const PgQuery__RenameStmt& s) {
-  COT_TRY(CheckHasOwnership(session, "renaming a role"));
   const std::string from = s.subname;
   const std::string to = s.newname;
   COT_ASSIGN(const RoleId id, FindManagedRole(session, from));

@@ -5,7 +5,6 @@
 #include <algorithm>
 #include <utility>
 
-#include "base/feature.h"
 #include "base/prefix_end.h"
 #include "keyspace/files.h"
 #include "model/files/denied_roles.h"
@@ -13,7 +12,6 @@
 #include "node/access/access_control.h"
 #include "sql/define/security/access_changes.h"
 #include "sql/serve/databases.h"
-#include "sql/serve/grant_checks.h"
 #include "sql/serve/role_statements.h"
 #include "sql/serve/setting_statements.h"
 #include "sql/state/rights.h"
@@ -33,14 +31,6 @@ SqlError ErrorOfRefusal(Refusal refusal) {
   if (refusal == Refusal::kNoUser || refusal == Refusal::kNoRole) error.state = "42704";
   if (refusal == Refusal::kTooMuch) error.state = "54000";
   return error;
-}
-
-SqlStatus RunClusterGrant(SessionState& session, const PgQuery__GrantStmt& s) {
-  if (HasOwnership(session)) return GrantOnDatabases(session, s);
-  if (CurrentActor(session)->administers) return GrantByKeys(s, &session);
-  SqlError error{.state = "42501", .message = "permission denied to change privileges"};
-  error.detail = "Before all nodes are upgraded, that needs the admin permission.";
-  return std::unexpected(std::move(error));
 }
 
 /// Without the value, since applications keep secrets in settings.
@@ -93,7 +83,7 @@ SqlResult<std::string> RunRoleStatement(SessionState& session, const Node& node,
       COT_TRY(CommentOnSharedObject(session, *node.comment_stmt));
       return "COMMENT";
     default:
-      COT_TRY(RunClusterGrant(session, *node.grant_stmt));
+      COT_TRY(GrantOnDatabases(session, *node.grant_stmt));
       return node.grant_stmt->is_grant ? "GRANT" : "REVOKE";
   }
 }
@@ -112,10 +102,6 @@ Task<Status> BindPoliciesNaming(node::RangeTransaction* rows, const Database::Ho
     for (const txn::Item& row : page.items) {
       COT_CO_ASSIGN(auto bucket, files::ParseRow<files::Bucket>(row.value()));
       if (std::ranges::none_of(bucket.policy(), has_name)) continue;
-      if (!host->has_feature(Feature::kFilePermissions)) {
-        co_return Fail(ErrorCode::kUnimplemented,
-                       "A bucket policy names the role. Finish the upgrade before you rename it.");
-      }
       const bool denies = files::AddDeniedRoleIds(bucket, host->access->users());
       const bool allows = files::BindOldAllows(bucket, host->access->users());
       if (denies || allows) COT_CO_TRY(rows->Put(row.key(), bucket.SerializeAsString()));
@@ -142,7 +128,7 @@ Task<SqlStatus> PreparePoliciesForRename(SessionState* session, std::string old_
 
 }  // namespace
 
-bool IsRoleStatement(const SessionState& session, const Node& statement) {
+bool IsRoleStatement(const Node& statement) {
   switch (statement.node_case) {
     case COT_NODE(CREATE_ROLE_STMT):
     case COT_NODE(ALTER_ROLE_STMT):
@@ -160,8 +146,7 @@ bool IsRoleStatement(const SessionState& session, const Node& statement) {
     case COT_NODE(ALTER_OWNER_STMT):
       return statement.alter_owner_stmt->object_type == PG_QUERY__OBJECT_TYPE__OBJECT_DATABASE;
     case COT_NODE(GRANT_STMT):
-      return statement.grant_stmt->objtype == PG_QUERY__OBJECT_TYPE__OBJECT_DATABASE ||
-             !HasOwnership(session);
+      return statement.grant_stmt->objtype == PG_QUERY__OBJECT_TYPE__OBJECT_DATABASE;
     default:
       return false;
   }
@@ -171,7 +156,6 @@ SqlStatus TryRoleChange(SessionState& session, decltype(RoleChange::make) make) 
   access::Users would_be = VisibleUsers(session);
   if (const Refusal refusal = make(would_be); refusal != Refusal::kNone)
     return std::unexpected(ErrorOfRefusal(refusal));
-  if (HasSqlRoles(would_be)) COT_TRY(CheckHasOwnership(session, "this attribute or membership"));
   AddRoleChange(session, {.what = "", .make = std::move(make)});
   return {};
 }

@@ -8,8 +8,8 @@
 namespace coterie::sql {
 
 /// Whether it changes only the cluster's users (src/access): a statement about roles, or about the
-/// owner or the privileges of a database. Before format version 11 that includes every GRANT.
-bool IsRoleStatement(const SessionState& session, const Node& statement);
+/// owner or the privileges of a database.
+bool IsRoleStatement(const Node& statement);
 /// Runs such a statement, and returns its tag. The session sees the change at once, and all nodes
 /// when the transaction has committed.
 runtime::Task<SqlResult<std::string>> ChangeRoles(SqlSession* session, StatementPtr statement);

@@ -70,7 +70,7 @@ Task<SqlStatus> SqlSession::RollBackToSavepoint(std::size_t at) {
   state_.deferred = to.deferred;
   if (to.settings->revision() != state_.settings.revision()) state_.settings.GoBackTo(*to.settings);
   schema_locks_.RollBackTo(to.locks);
-  table_locks_.ReleaseFences(schema_locks_.held().size());
+  fences_.Release(schema_locks_.held().size());
   state_.catalog = to.catalog;
   state_.catalog_changed = to.catalog_changed;
   if (!state_.advisory.empty())

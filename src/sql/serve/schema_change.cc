@@ -13,7 +13,6 @@
 #include "sql/mutants.h"
 #include "sql/parse/fields.h"
 #include "sql/scoped_assign.h"
-#include "sql/serve/lock_table.h"
 #include "sql/state/locks/catalog_change.h"
 
 namespace coterie::sql {
@@ -139,11 +138,6 @@ Task<SqlResult<Work*>> EnterSchemaChange(SqlSession* session, const Node* statem
                           ? SqlSession::Manner::kAsTold
                           : SqlSession::Manner::kDefines;
   if (statement == nullptr) co_return co_await session->Enter(manner);
-  if (!locks.enabled()) {
-    if (!IsConcurrentDefinition(*statement))
-      COT_CO_TRY(co_await LockAlteredTable(session, statement));
-    co_return co_await session->Enter(manner);
-  }
   if (manner == SqlSession::Manner::kDefines && session->is_alone() && CreatesFromRedis(*statement))
     co_return co_await session->Enter(SqlSession::Manner::kAtOnce);
   const auto list = [session, statement] {
@@ -164,10 +158,6 @@ Task<SqlStatus> RunSchemaChange(SqlSession* session, SchemaChange change) {
   SessionState& state = session->state();
   SchemaLocks& locks = session->schema_locks();
   Work* const work = session->work();
-  if (!locks.enabled()) {
-    Definer definer(state, *work, change.text);
-    co_return co_await change.run(&definer);
-  }
   for (Oid reserved = change.is_costly ? kOidsOfCostlyChange : 0;;) {
     if (reserved > 0) COT_CO_TRY(co_await locks.ReserveOids(work, reserved));
     locks.Use(work);

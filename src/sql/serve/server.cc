@@ -160,9 +160,7 @@ void Server::Notify(const std::string& database, std::span<const Notifier::Notif
 }
 
 void Server::ShareStatistics(Database* database, const std::string& name) {
-  database->host.knows_statistics = [this] {
-    return HasFeature(directory_.map()->active_version, Feature::kSqlStatistics);
-  };
+  database->host.stores_statistics = true;
   database->host.refreshes_statistics = true;
   if (siblings_ != nullptr) database->host.flush_siblings = [this] { return FlushSiblings(); };
   database->host.announce_statistics = [this, name](Oid table, std::uint32_t storage) {
@@ -257,27 +255,7 @@ std::shared_ptr<Database> Server::DatabaseOf(const std::string& name, ShardId id
   std::shared_ptr<Database>& database = databases_[name];
   if (database != nullptr) return database;
   database = std::make_shared<Database>(world_, ranges, name, monitor_);
-  database->host = {.access = access_, .knows_types = [this] {
-                      return HasFeature(directory_.map()->active_version, Feature::kSqlUserTypes);
-                    }};
-  database->host.knows_inline_views = [this] {
-    return HasFeature(directory_.map()->active_version, Feature::kSqlInlineViews);
-  };
-  database->host.knows_bindings = [this] {
-    return HasFeature(directory_.map()->active_version, Feature::kSqlBindings);
-  };
-  database->host.knows_large_rows = [this] {
-    return HasFeature(directory_.map()->active_version, Feature::kSqlLargeRows);
-  };
-  database->host.knows_common_types = [this] {
-    return HasFeature(directory_.map()->active_version, Feature::kSqlCommonTypes);
-  };
-  database->host.knows_scan_programs = [this] {
-    return HasFeature(directory_.map()->active_version, Feature::kScanPrograms);
-  };
-  database->host.knows_user_limits = [this] {
-    return HasFeature(directory_.map()->active_version, Feature::kUserLimits);
-  };
+  database->host.access = access_;
   database->host.has_feature = [this](Feature feature) {
     return HasFeature(directory_.map()->active_version, feature);
   };
@@ -363,8 +341,7 @@ Task<SqlStatus> Server::Drop(std::string name, bool force) {
     }
     co_await runtime::Sleep(world_.executor(), backoff.Next());
   }
-  if (!force && relay_ != nullptr && IsDatabase(control_.map()->Find(name)) &&
-      HasFeature(directory_.map()->active_version, Feature::kSqlEffects)) {
+  if (!force && relay_ != nullptr && IsDatabase(control_.map()->Find(name))) {
     COT_CO_TRY(co_await AwaitEffectsBeforeDrop(&world_, relay_.get(), name));
   }
   const Instant deadline = world_.Now() + kPatience;

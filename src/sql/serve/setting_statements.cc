@@ -70,13 +70,11 @@ SqlResult<SettingChange> ReadSettingChange(const SessionState& session,
   if (!change.value) return change;
   // On settings of its own, so that nobody's rights are checked: those count at the login.
   COT_TRY(Settings().Set(change.name, *change.value));
-  COT_TRY(CheckMayStoreSetting(session, change.name));
   return change;
 }
 
 SqlStatus ChangeStoredSetting(SessionState& session, std::string database, RoleId role,
                               const PgQuery__VariableSetStmt& s) {
-  COT_TRY(CheckHasOwnership(session, "a setting of a role or a database"));
   COT_TRY(CheckMayChange(session));
   COT_ASSIGN(SettingChange read, ReadSettingChange(session, s));
   const bool administers = ClusterActor(session)->administers;
@@ -128,7 +126,6 @@ SqlStatus AlterDatabaseSetting(SessionState& session, const PgQuery__AlterDataba
 }
 
 SqlStatus CommentOnSharedObject(SessionState& session, const PgQuery__CommentStmt& s) {
-  COT_TRY(CheckHasOwnership(session, "a comment on a role or a database"));
   if (std::string_view(s.comment).size() > kStoredSettingBytesMax &&
       !ClusterActor(session)->administers)
     return Refuse("54000", "comment is too long");

@@ -66,9 +66,6 @@ Task<SqlStatus> SqlSession::ImportSnapshot(std::string identifier) {
                      "a snapshot-importing transaction must have isolation level SERIALIZABLE or "
                      "REPEATABLE READ");
   }
-  if (!state_.database.host.has_feature(Feature::kFixedSnapshots))
-    co_return Refuse("0A000",
-                     "SET TRANSACTION SNAPSHOT is not supported until all nodes are upgraded");
   const std::optional<SnapshotId> id = ParseSnapshotId(identifier);
   if (id && isolation == txn::Isolation::kSerializable) {
     if (!id->serializable) {

@@ -262,7 +262,7 @@ void SqlSession::NoteBegin() {
 std::unique_ptr<Work> SqlSession::NewWork(txn::Isolation isolation, clock::HybridTime as_of) {
   auto work = std::make_unique<Work>(state_.database, isolation, as_of);
   work->ChargeTo(state_.memory);
-  work->relies_on_table_locks = schema_locks_.enabled();
+  work->relies_on_table_locks = true;
   work->watcher().session = &state_;
   state_.activity.works.PushBack(*work);
   return work;
@@ -329,8 +329,6 @@ Task<SqlStatus> SqlSession::Begin(txn::Isolation isolation, const PlanVariant* p
   }
   has_old_snapshot_ = false;
   if (work_ == nullptr && transaction_ == Transaction::kIdle) NoteBegin();
-  if (work_ != nullptr && work_->isolation() == txn::Isolation::kReadCommitted)
-    replaced_work_ = std::move(work_);
   work_ = std::move(work);
   co_return SqlStatus();
 }
@@ -345,8 +343,7 @@ Task<SqlStatus> SqlSession::BeginStatement(const PlanVariant* plan) {
   schema_locks_.NoteNewReadTime();
   if (state_.catalog_changed) co_return co_await FollowCatalog();
   if (SeeLeasedCatalog(work_.get())) co_return SqlStatus();
-  if (!MayAssumeCatalog(*work_) || (schema_locks_.enabled() && schema_locks_.is_behind()))
-    plan = nullptr;
+  if (!MayAssumeCatalog(*work_) || schema_locks_.is_behind()) plan = nullptr;
   if (plan != nullptr && plan->changes_one_table && work_->has_catalog()) {
     work_->Trust();
     co_return SqlStatus();
@@ -359,7 +356,7 @@ Task<SqlStatus> SqlSession::BeginStatement(const PlanVariant* plan) {
 }
 
 Task<SqlStatus> SqlSession::FollowCatalog() {
-  if (schema_locks_.enabled() && schema_locks_.is_behind() && !schema_locks_.defining &&
+  if (schema_locks_.is_behind() && !schema_locks_.defining &&
       work_->isolation() == txn::Isolation::kReadCommitted) {
     COT_CO_TRY(co_await schema_locks_.CatchUp(work_.get(), /*between_statements=*/true));
   }
@@ -408,36 +405,27 @@ Task<SqlStatus> SqlSession::EnterToPlan() {
 }
 
 txn::Isolation SqlSession::IsolationFor(Manner manner) {
-  const bool locks_tables = manner == Manner::kDefines && schema_locks_.enabled();
-  if (locks_tables && is_alone()) return txn::Isolation::kReadCommitted;
-  if (!locks_tables && manner != Manner::kAsTold) return txn::Isolation::kSerializable;
+  if (manner == Manner::kAtOnce) return txn::Isolation::kSerializable;
+  if (manner == Manner::kDefines && is_alone()) return txn::Isolation::kReadCommitted;
   return IsolationOf(state_.settings.Get("transaction_isolation"));
 }
 
 Task<SqlResult<Work*>> SqlSession::Enter(Manner manner, const PlanVariant* plan) {
   COT_CO_TRY(CheckFailed(nullptr));
-  if (manner == Manner::kDefines && turn_ == nullptr && !COT_SQL_MUTANT(kNoTurns))
-    COT_CO_TRY(co_await AwaitTurn());
+  if (manner == Manner::kDefines && turn_ == nullptr) COT_CO_TRY(co_await AwaitTurn());
   if (state_.depth > 0) co_return co_await EnterWithin(false, manner == Manner::kDefines);
   const txn::Isolation wanted = IsolationFor(manner);
   const bool planned = std::exchange(planned_, false);
   const bool untouched = std::exchange(untouched_, false);
-  const bool loose = work_ != nullptr && manner == Manner::kDefines &&
-                     work_->isolation() == txn::Isolation::kReadCommitted &&
-                     !work_->has_written() && !work_->has_locked();
   const bool may_retry = manner == Manner::kAtOnce;
-  const bool lacks_locks =
-      work_ != nullptr && !may_retry && schema_locks_.enabled() && !work_->relies_on_table_locks;
-  if (work_ == nullptr || (untouched && (has_old_snapshot_ || lacks_locks)) ||
-      (work_->isolation() != wanted && (untouched || loose))) {
+  const bool lacks_locks = work_ != nullptr && !may_retry && !work_->relies_on_table_locks;
+  if (work_ == nullptr ||
+      (untouched && (has_old_snapshot_ || lacks_locks || work_->isolation() != wanted))) {
     COT_CO_TRY(co_await Begin(wanted, plan, may_retry));
   } else if (!planned) {
     COT_CO_TRY(co_await BeginStatement(plan));
   }
   COT_CO_TRY(schema_locks_.Check());
-  // The commit compares only the first and the last definitions, and none after a schema change.
-  if (!schema_locks_.enabled() && !state_.catalog_changed)
-    COT_CO_TRY(CheckWrittenTables(*work_, *state_.catalog));
   work_->StandAlone(manner == Manner::kAtOnce);
   work_->PassPrepared(true);
   co_return work_.get();
@@ -475,14 +463,7 @@ Task<SqlResult<Work*>> SqlSession::EnterWithin(bool read_only, bool defines) {
       renews ? defines || work.written().empty() : !work.has_catalog() && (first || defines);
   if (refreshes && !SeeLeasedCatalog(&work)) COT_CO_TRY(co_await SeeCatalog(&work));
   COT_CO_TRY(schema_locks_.Check());
-  if (defines && !schema_locks_.enabled()) COT_CO_TRY(CheckWrittenTables(work, *state_.catalog));
   co_return &work;
-}
-
-Task<SqlStatus> SqlSession::LockTablesOf(const Statement* statement) {
-  COT_CO_TRY(CheckFailed(nullptr));
-  planned_ = false;  // it must see what the previous holder has committed
-  co_return co_await table_locks_.TakeFor(statement);
 }
 
 Task<SqlStatus> SqlSession::EndImplicit() {
@@ -524,8 +505,7 @@ void SqlSession::Fail() {
   if (!savepoints_.empty()) return;
   if (work_ != nullptr) work_->Abandon();
   turn_.reset();
-  state_.activity.holds_catalog_turn = false;
-  table_locks_.Release();
+  fences_.Release(0);
   schema_locks_.Release(0);
 }
 

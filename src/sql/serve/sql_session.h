@@ -14,7 +14,7 @@
 #include "sql/change_stream.h"
 #include "sql/serve/plan_cache.h"
 #include "sql/serve/shared_trees.h"
-#include "sql/serve/table_locks.h"
+#include "sql/serve/table_fences.h"
 #include "sql/state/locks/schema_locks.h"
 #include "sql/state/session_state.h"
 #include "sql/state/work.h"
@@ -92,7 +92,7 @@ class SqlSession final : public Session {
   enum class Manner : std::uint8_t {
     kAsTold,   ///< at the transaction's level
     kAtOnce,   ///< it is all there is: serializable, which needs no locks and does for all levels
-    kDefines,  ///< it changes the catalog; before version 12 in its turn, and best serializable
+    kDefines,  ///< it changes the catalog
   };
   /// The transaction that a statement which begins now is part of; begins one if there is none.
   /// Outlives the call. `plan`: of a statement that IsCurrent, which may turn out to be bound in an
@@ -123,9 +123,7 @@ class SqlSession final : public Session {
                                                  const PlanVariant* variant = nullptr);
   /// As SchemaLocks::CatchUp. If no statement has run yet, the next Enter takes a new snapshot.
   runtime::Task<SqlResult<bool>> CatchUp(bool between_statements);
-  TableLocks& table_locks() { return table_locks_; }
-  /// Takes the table locks of a statement before format version 12, best before Enter.
-  runtime::Task<SqlStatus> LockTablesOf(const Statement* statement);
+  TableFences& fences() { return fences_; }
   /// The statement that is entered next goes by the catalog as it is now.
   runtime::Task<SqlStatus> ReadCatalog();
   /// Whether its level can still be chosen: no statement has run in it.
@@ -202,8 +200,6 @@ class SqlSession final : public Session {
   runtime::Task<SqlStatus> RunBeforeCommit();
   /// Makes sure that the tables that were written are still what they were then when it commits.
   runtime::Task<SqlStatus> CheckTables(Work* work, bool may_lease);
-  /// Error: 40001, one of those differs in `now`.
-  static SqlStatus CheckWrittenTables(const Work& work, const Catalog& now);
   /// It is over, whoever began it.
   void Close(bool committed);
   /// Tells the statistics of the tables that the committed transaction has defined.
@@ -237,9 +233,8 @@ class SqlSession final : public Session {
   TransactionModes ModesNow() const;
   SqlStatus RestoreModes(const TransactionModes& modes);
   runtime::Task<SqlResult<std::string>> Chain(PgQuery__TransactionStmt statement);
-  /// Waits until no other open transaction changes the catalog, but not for long: then both go on,
-  /// and who commits later gets 40001. With table locks, it only excludes the release of
-  /// tablespaces. Error: 57014.
+  /// Shares TurnKey, which keeps a drain from releasing the placement of a new table. It goes on
+  /// without the key after a while. Error: 57014.
   runtime::Task<SqlStatus> AwaitTurn();
   // prepared.cc
   runtime::Task<SqlResult<std::string>> PrepareTransaction(std::string gid);
@@ -279,10 +274,8 @@ class SqlSession final : public Session {
   SharedTrees* trees_ = nullptr;  // null: it parses every text itself
   std::unique_ptr<NestedStatements> nested_;
   SchemaLocks schema_locks_{state_};
-  TableLocks table_locks_{state_};
+  TableFences fences_{state_};
   std::unique_ptr<Work> work_;
-  /// What `work_` was until DDL made the transaction serializable. Open portals read on through it.
-  std::unique_ptr<Work> replaced_work_;
   /// Has locked TurnKey, or tried to. Apart from `work_`, which is to see what was committed while
   /// this one waited.
   std::unique_ptr<Work> turn_;

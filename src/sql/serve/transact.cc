@@ -18,19 +18,14 @@ constexpr std::array<std::string_view, 3> kChainedModes = {
 }  // namespace
 
 Task<SqlStatus> SqlSession::AwaitTurn() {
-  // PostgreSQL has only those wait who change the same, and one client may have both connections.
   constexpr Duration kTurnPatience = 5s;
-  // With table locks, the turn only keeps a drain from releasing the placement of a new table.
-  const bool shares = schema_locks_.enabled();
   turn_ = NewWork(txn::Isolation::kReadCommitted);
   const Row none;
   Execution x({.world = state_.database.world(), .work = *turn_, .session = state_}, none,
               state_.MakeContext());
   std::vector<std::string> key(1, TurnKey());
-  const auto locked = co_await LockKeys(&x, std::move(key),
-                                        shares ? txn::LockMode::kShared : txn::LockMode::kExclusive,
+  const auto locked = co_await LockKeys(&x, std::move(key), txn::LockMode::kShared,
                                         txn::IfLocked::kWait, kTurnPatience);
-  state_.activity.holds_catalog_turn = locked.has_value() && !shares;
   if (locked) co_return SqlStatus();
   turn_->Abandon();
   if (locked.error().state == "57014") co_return std::unexpected(locked.error());

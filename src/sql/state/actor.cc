@@ -137,19 +137,6 @@ SqlResult<Oid> RoleState::OidOfRole(std::string_view name) const {
   return name == kBootstrapName ? kBootstrapRole : id;
 }
 
-bool HasOwnership(const SessionState& session) {
-  return session.database.host.has_feature(Feature::kSqlOwnership);
-}
-
-bool HasExactGrants(const SessionState& session) {
-  return session.database.host.has_feature(Feature::kSqlExactGrants);
-}
-
-SqlStatus CheckHasOwnership(const SessionState& session, std::string_view feature) {
-  if (HasOwnership(session)) return {};
-  return Refuse("0A000", fmt::format("{} is not supported before all nodes are upgraded", feature));
-}
-
 std::uint64_t UsersRevision(const SessionState& session) {
   if (session.database.host.access == nullptr) return 0;
   const std::vector<RoleChange>& changes = session.roles.changes;

@@ -43,13 +43,6 @@ struct Actor {
 };
 using ActorPtr = std::shared_ptr<const Actor>;
 
-/// Whether all nodes know owners, ACLs and policies.
-bool HasOwnership(const SessionState& session);
-/// The same as an error: 0A000.
-SqlStatus CheckHasOwnership(const SessionState& session, std::string_view feature);
-/// Whether all nodes know Security.exact and Schema.checks_usage.
-bool HasExactGrants(const SessionState& session);
-
 /// SessionState::roles, brought up to date with the settings and the users.
 RoleState& CurrentRoles(const SessionState& session);
 /// Changes whenever VisibleUsers does.

@@ -228,7 +228,7 @@ Task<SqlResult<bool>> AdvisoryLocks::Write(std::uint64_t session, std::string lo
                 .shared = mode == Mode::kShared,
                 .now = TimestampNow(world),
                 .queued_at = queued_at,
-                .waits = waits && database_.host.has_feature(Feature::kSqlLocks)};
+                .waits = waits};
   const auto done = co_await database_.ranges().Run(
       database_.keyspace(), [&change](RangeTransaction& t) { return Make(&t, &change); },
       world.Now() + kPatience);

@@ -75,9 +75,8 @@ Task<SqlResult<CatalogPtr>> ReadCatalog(Work* work, CatalogPtr known, std::strin
   co_return known->Advance(version_record, *changed, entries);
 }
 
-SqlStatus WriteCatalogVersion(const Database& database, const Catalog& catalog, Work& work) {
-  if (database.host.has_feature(Feature::kCatalogLeases))
-    COT_TRY(work.Put(ChangesKey(catalog.version()), catalog.ChangesRecord()));
+SqlStatus WriteCatalogVersion(const Catalog& catalog, Work& work) {
+  COT_TRY(work.Put(ChangesKey(catalog.version()), catalog.ChangesRecord()));
   return work.Put(VersionKey(), catalog.VersionRecord());
 }
 

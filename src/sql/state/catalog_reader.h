@@ -17,6 +17,6 @@ runtime::Task<SqlResult<CatalogPtr>> ReadCatalog(Work* work, CatalogPtr known,
                                                  std::string version_record);
 
 /// Writes the version of a changed catalog, and which entries it changed (Catalog::NoteChange).
-SqlStatus WriteCatalogVersion(const Database& database, const Catalog& catalog, Work& work);
+SqlStatus WriteCatalogVersion(const Catalog& catalog, Work& work);
 
 }  // namespace coterie::sql

@@ -150,13 +150,11 @@ void Channels::WarnOfLoss() {
   std::set<SessionState*> all;
   for (const auto& [channel, sessions] : listeners_) all.insert(sessions.begin(), sessions.end());
   for (SessionState* const session : all) {
-    session->Notice(
-        "WARNING",
-        {.state = "01000",
-         .message = "notifications may have been lost",
-         .detail =
-             "Another node has stopped, has joined, cannot be reached, or runs an earlier release.",
-         .hint = "Read the data that they announce again."});
+    session->Notice("WARNING",
+                    {.state = "01000",
+                     .message = "notifications may have been lost",
+                     .detail = "Another node has stopped, has joined, or cannot be reached.",
+                     .hint = "Read the data that they announce again."});
     if (session->on_told) session->on_told();
   }
 }

@@ -78,20 +78,6 @@ class Database {
   /// What the node has beside the keyspace; as it is, it has none of that.
   struct Host {
     node::AccessControl* access = nullptr;  ///< users, and what they may do
-    /// Whether all nodes know of users' types and functions, as they do from version 8 on.
-    std::function<bool()> knows_types = [] { return true; };
-    /// The same of inline views, from version 9 on.
-    std::function<bool()> knows_inline_views = [] { return true; };
-    /// The same of bound definitions and of identities of relations, from version 10 on.
-    std::function<bool()> knows_bindings = [] { return true; };
-    /// The same of rows in chunks, from version 10 on.
-    std::function<bool()> knows_large_rows = [] { return true; };
-    /// The same of definitions with `common_types`, from version 11 on.
-    std::function<bool()> knows_common_types = [] { return true; };
-    /// The same of programs that filter and aggregate rows at the shards, from version 11 on.
-    std::function<bool()> knows_scan_programs = [] { return true; };
-    /// The same of users' limits, from version 11 on.
-    std::function<bool()> knows_user_limits = [] { return true; };
     /// Whether the cluster's active format version has it.
     std::function<bool(Feature)> has_feature = [](Feature) { return true; };
     /// Whether its keyspace is gone, whether or not another one has the name by now.
@@ -117,8 +103,7 @@ class Database {
     std::function<runtime::Task<void>()> await_siblings{};
     /// Returns once they have run the work that this one has sent so far; empty: as above.
     std::function<runtime::Task<void>()> flush_siblings{};
-    /// Whether statistics are stored, as they are from version 11 on.
-    std::function<bool()> knows_statistics = [] { return false; };
+    bool stores_statistics = false;     ///< false: they stay in memory
     bool refreshes_statistics = false;  ///< in the background
     /// Has the other nodes read a table's statistics again; empty: there are none.
     std::function<void(Oid table, std::uint32_t storage)> announce_statistics{};

@@ -37,8 +37,7 @@ bool IsDeadlock(const SqlError& error) {
 
 SqlResult<bool> CheckForDeadlock(SessionState& session) {
   const Wait wait = CurrentWait(session);
-  if (!IsLockWait(wait.event) || !session.database.host.has_feature(Feature::kSqlLocks))
-    return false;
+  if (!IsLockWait(wait.event)) return false;
   std::optional<DeadlockVerdict> verdict = std::exchange(session.activity.deadlock, std::nullopt);
   if (!verdict || verdict->since != wait.since) {
     session.database.monitor().deadlocks().NoteWait(wait.since,

@@ -103,9 +103,8 @@ std::shared_ptr<const Context> SessionState::MakeContext() const {
   out->call.search = ReadSearchSettings(settings);
   // An empty database has the rules that its first change will record. A view's made-up catalog has
   // no version either.
-  const bool postgres_words = catalog->version() == 0 && !maintains_view
-                                  ? database.host.has_feature(Feature::kSqlTextRules)
-                                  : catalog->has_postgres_words();
+  const bool postgres_words =
+      (catalog->version() == 0 && !maintains_view) || catalog->has_postgres_words();
   out->call.words = postgres_words ? WordRules::kPostgres : WordRules::kVersion11;
   out->settings_revision = settings.revision();
   out->call.seeded = settings.seeded;
@@ -262,7 +261,7 @@ const SessionState::Path& SessionState::PathNow() const {
   const std::string& user = CurrentUser();
   const bool own = !temporary.empty();
   const std::uint64_t stamp = PlanStamp(*this);
-  const bool of_version_11 = maintains_view || !database.host.has_feature(Feature::kSqlNames);
+  const bool of_version_11 = maintains_view;
   const bool restores_dump =
       depth == 0 && (text.empty() || text == "\"\"") && !settings.IsOn("check_function_bodies");
   if (path_.catalog == catalog && path_.text == text && path_.temporary == own &&

@@ -9,12 +9,6 @@ namespace {
 
 using Kind = SettingInfo::Kind;
 
-/// Older releases fail on a stored name that they do not know, unless it has an extension's prefix.
-constexpr SettingInfo Since12(SettingInfo setting) {
-  setting.stored_with = Feature::kSqlSettingNames;
-  return setting;
-}
-
 /// Sorted by name. Most settings of PostgreSQL's planner and resources are accepted and shown, but
 /// have no effect; state/planner_options.h has the others.
 constexpr SettingInfo kSettings[] = {
@@ -24,9 +18,9 @@ constexpr SettingInfo kSettings[] = {
     {"TimeZone", "UTC", Kind::kText, true},
     {"application_name", "", Kind::kText, true},
     {"array_nulls", "on", Kind::kBool},
-    Since12({"autovacuum_naptime", "1min", Kind::kFixed}),
-    Since12({"autovacuum_vacuum_scale_factor", "0.2", Kind::kFixed}),
-    Since12({"autovacuum_vacuum_threshold", "50", Kind::kFixed}),
+    {"autovacuum_naptime", "1min", Kind::kFixed},
+    {"autovacuum_vacuum_scale_factor", "0.2", Kind::kFixed},
+    {"autovacuum_vacuum_threshold", "50", Kind::kFixed},
     {"backslash_quote", "safe_encoding", Kind::kEnum, false, "safe_encoding,on,off"},
     {"block_size", "8192", Kind::kFixed},
     {"bytea_output", "hex", Kind::kEnum, false, "hex,escape"},
@@ -37,18 +31,18 @@ constexpr SettingInfo kSettings[] = {
     {"compute_query_id", "auto", Kind::kFixed},
     {"constraint_exclusion", "partition", Kind::kEnum, false, "partition,on,off"},
     {"coterie.as_of", "", Kind::kText},
-    Since12({"coterie.await_delivery", "off", Kind::kBool}),
-    Since12({"coterie.backlog_limit", "1GB", Kind::kText}),
+    {"coterie.await_delivery", "off", Kind::kBool},
+    {"coterie.backlog_limit", "1GB", Kind::kText},
     {"coterie.disabled_rules", "", Kind::kText},
     {"coterie.max_staleness", "0", Kind::kMilliseconds},
-    Since12({"coterie.slot_retention", "1d", Kind::kMilliseconds}),
+    {"coterie.slot_retention", "1d", Kind::kMilliseconds},
     {"coterie.token", "", Kind::kText},
-    Since12({"coterie.xmin_warning", "on", Kind::kBool}),
+    {"coterie.xmin_warning", "on", Kind::kBool},
     {"cpu_index_tuple_cost", "0.005", Kind::kText},
     {"cpu_operator_cost", "0.0025", Kind::kText},
     {"cpu_tuple_cost", "0.01", Kind::kText},
     {"cursor_tuple_fraction", "0.1", Kind::kText},
-    Since12({"data_directory_mode", "0700", Kind::kFixed}),
+    {"data_directory_mode", "0700", Kind::kFixed},
     {"deadlock_timeout", "1s", Kind::kMilliseconds},
     {"default_statistics_target", "100", Kind::kInteger},
     {"default_table_access_method", "heap", Kind::kText},
@@ -126,8 +120,8 @@ constexpr SettingInfo kSettings[] = {
     {"max_parallel_workers", "8", Kind::kInteger},
     {"max_parallel_workers_per_gather", "2", Kind::kInteger},
     {"max_prepared_transactions", "100", Kind::kFixed},
-    Since12({"max_replication_slots", "100", Kind::kFixed}),
-    Since12({"max_wal_senders", "100", Kind::kFixed}),
+    {"max_replication_slots", "100", Kind::kFixed},
+    {"max_wal_senders", "100", Kind::kFixed},
     {"min_parallel_index_scan_size", "512kB", Kind::kText},
     {"min_parallel_table_scan_size", "8MB", Kind::kText},
     {"parallel_leader_participation", "on", Kind::kBool},
@@ -175,14 +169,14 @@ constexpr SettingInfo kSettings[] = {
     {"transaction_isolation", "read committed", Kind::kEnum, false,
      "serializable,repeatable read,read committed,read uncommitted"},
     {"transaction_read_only", "off", Kind::kBool},
-    Since12({"wal_level", "logical", Kind::kFixed}),
-    Since12({"wal_sender_timeout", "1min", Kind::kMilliseconds}),
+    {"wal_level", "logical", Kind::kFixed},
+    {"wal_sender_timeout", "1min", Kind::kMilliseconds},
     {"work_mem", "256MB", Kind::kText},
     {"xmloption", "content", Kind::kEnum, false, "content,document"},
 };
 
-constexpr SettingInfo kUnlistedSettings[] = {Since12({"default_with_oids", "off", Kind::kBool}),
-                                             Since12({"seed", "unavailable", Kind::kText})};
+constexpr SettingInfo kUnlistedSettings[] = {{"default_with_oids", "off", Kind::kBool},
+                                             {"seed", "unavailable", Kind::kText}};
 
 }  // namespace
 

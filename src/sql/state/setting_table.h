@@ -1,11 +1,8 @@
 #pragma once
 
 #include <cstdint>
-#include <optional>
 #include <span>
 #include <string_view>
-
-#include "base/feature.h"
 
 namespace coterie::sql {
 
@@ -16,8 +13,6 @@ struct SettingInfo {
   enum class Kind : std::uint8_t { kText, kBool, kInteger, kMilliseconds, kEnum, kFixed } kind;
   bool reported = false;       ///< a change is sent to the client
   std::string_view choices{};  ///< of an enum: separated by commas
-  /// What the cluster needs before a role, a database or a function may store the setting.
-  std::optional<Feature> stored_with{};
 };
 std::span<const SettingInfo> AllSettings();
 /// As in PostgreSQL, pg_settings and SHOW ALL leave these out.

@@ -72,16 +72,6 @@ void ForgetStoredSettings(RoleId role, access::Users* users) {
   }
 }
 
-SqlStatus CheckMayStoreSetting(const SessionState& session, std::string_view name) {
-  const SettingInfo* const info = FindSetting(name);
-  if (info == nullptr || !info->stored_with ||
-      session.database.host.has_feature(*info->stored_with))
-    return {};
-  return Refuse(
-      "0A000",
-      fmt::format(R"(storing "{}" is not supported before all nodes are upgraded)", info->name));
-}
-
 bool IsAdministratorsSetting(std::string_view name) {
   return name == "session_replication_role" || name == "coterie.backlog_limit" ||
          name.starts_with("pg_stat_statements.");

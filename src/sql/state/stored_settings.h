@@ -24,9 +24,6 @@ void StoreDatabaseRecord(std::string_view database, const catalog::DatabaseSecur
 /// Removes the role's settings and its comment.
 void ForgetStoredSettings(RoleId role, access::Users* users);
 
-/// Errors: 0A000 if a node of an older release could not apply the setting.
-SqlStatus CheckMayStoreSetting(const SessionState& session, std::string_view name);
-
 /// Only an administrator may store it, so ApplyStoredSettings sets it for any user.
 bool IsAdministratorsSetting(std::string_view name);
 

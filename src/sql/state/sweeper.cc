@@ -20,16 +20,12 @@ using runtime::Task;
 namespace {
 
 constexpr Duration kSweepTimeout = 30s;
-constexpr Duration kSweepUpgradeInterval = std::chrono::minutes(1);
 constexpr Duration kSweepRestoreInterval = 1s;
 constexpr Knob kSweptAtOnce("sql.swept_storages", 32);
 
-Task<Status> RemoveNote(node::RangeTransaction* transaction, std::uint32_t storage,
-                        bool statistics) {
-  if (statistics) {
-    COT_CO_ASSIGN(const auto record, co_await transaction->Get(StatisticsKey(storage)));
-    if (record) COT_CO_TRY(transaction->Remove(StatisticsKey(storage)));
-  }
+Task<Status> RemoveNote(node::RangeTransaction* transaction, std::uint32_t storage) {
+  COT_CO_ASSIGN(const auto record, co_await transaction->Get(StatisticsKey(storage)));
+  if (record) COT_CO_TRY(transaction->Remove(StatisticsKey(storage)));
   co_return transaction->Remove(GarbageKey(storage));
 }
 
@@ -76,8 +72,6 @@ Task<Result<JobStep>> Sweeper::Step() {
   while (round.running > 0) std::ignore = co_await round.ended.Wait();
   runtime::JobProgress progress{.done = round.swept, .backlog = storages_.size()};
   if (round.swept > 0 || round.failure) co_return JobStep::Continue(std::move(progress));
-  if (round.failure.error().code == ErrorCode::kUnimplemented)
-    co_return JobStep::IdleFor(kSweepUpgradeInterval, std::move(progress));
   co_return std::unexpected(std::move(round.failure.error()));
 }
 
@@ -106,10 +100,9 @@ Task<Status> Sweeper::SweepOne(std::uint32_t storage) {
     COT_CO_TRY(
         co_await ranges.DeleteRange(database_.keyspace(), chunks, PrefixEnd(chunks), deadline()));
   }
-  const bool stored = database_.host.knows_statistics();
   COT_CO_TRY(co_await ranges.Run(
-      database_.keyspace(),
-      [=](node::RangeTransaction& t) { return RemoveNote(&t, storage, stored); }, deadline()));
+      database_.keyspace(), [=](node::RangeTransaction& t) { return RemoveNote(&t, storage); },
+      deadline()));
   co_return Ok();
 }
 

@@ -76,7 +76,6 @@ SqlResult<node::OpenTransaction*> Work::Open() {
     if (isolation_ == txn::Isolation::kSnapshot)
       transaction_->SetSnapshotOnDemand(node::SnapshotOnDemand::kYes);
     large_ = transaction_->large();
-    if (large_ != nullptr && !large_->IsAvailable()) large_ = nullptr;
   }
   transaction_->SetDeadline(deadline);
   const bool is_watched = watcher_.session != nullptr;
@@ -347,19 +346,7 @@ void Work::UnlockAbsent(const std::vector<std::string>& keys) {
   transaction_->UnlockAbsent(keys);
 }
 
-bool Work::recycles_locks() const { return large() != nullptr && !large()->FlushLosesSavepoint(); }
-
-Task<SqlResult<bool>> Work::LockStorage(std::uint32_t storage, bool ignores_writers) {
-  COT_CO_TRY(Open());
-  if (large() == nullptr) co_return true;
-  txn::Span span;
-  span.set_begin(StorageKey(storage));
-  span.set_end(PrefixEnd(span.begin()));
-  ++rounds_;
-  const auto alone = co_await large()->LockSpan(std::move(span), ignores_writers);
-  if (!alone) co_return std::unexpected(ErrorOf(alone.error()));
-  co_return *alone;
-}
+bool Work::recycles_locks() const { return large() != nullptr; }
 
 void Work::Know(const std::string& key, const std::optional<std::string>& value, txn::LockMode mode,
                 std::uint64_t since) {
@@ -405,12 +392,6 @@ void Work::ForgetWrittenFrom(std::size_t count) {
 
 Task<SqlStatus> Work::RollBackTo(Savepoint savepoint) {
   COT_CO_ASSIGN(node::OpenTransaction* const transaction, Open());
-  if (large() != nullptr && !large()->CanRollBackTo(savepoint.mark)) {
-    co_return std::unexpected(
-        SqlError{.state = "0A000",
-                 .message = "too much was written since the savepoint to roll back to it",
-                 .hint = "Roll back the whole transaction."});
-  }
   if (!COT_SQL_MUTANT(kKnowsTooMuch)) known_.clear();
   known_bytes_ = 0;
   if (effects_ != nullptr) DropUnwrittenEffects();

@@ -85,8 +85,6 @@ class Work : public runtime::ListNode {
 
   // work_rows.cc: see "Moved rows" in txn/README.md.
 
-  /// Whether the cluster records where rows go.
-  bool tracks_rows() const;
   /// Remove, of a row's key. `destination`: the whole new key of a row that has MOVED.
   SqlStatus RemoveRow(std::string key, txn::Departure::Kind kind,
                       std::string_view destination = {});
@@ -209,8 +207,6 @@ class Work : public runtime::ListNode {
   /// Whether the lock on a key is given up soon after the key is written, so that any number of
   /// keys can be locked and written.
   bool recycles_locks() const;
-  /// As LargeTransaction::LockSpan, of a whole storage; true if span locks are not to be had.
-  runtime::Task<SqlResult<bool>> LockStorage(std::uint32_t storage, bool ignores_writers);
   /// A schema change is about to read all rows of a storage. Commit fails if another transaction
   /// has written there after the next read, as it does at serializable anyway.
   void WatchStorage(std::uint32_t storage);
@@ -295,8 +291,7 @@ class Work : public runtime::ListNode {
   };
   /// Takes constant time, and usually makes no request.
   runtime::Task<SqlResult<Savepoint>> Mark();
-  /// What was written after it has not been. Error: 0A000, before format version 11, some of that
-  /// was flushed.
+  /// What was written after it has not been.
   runtime::Task<SqlStatus> RollBackTo(Savepoint savepoint);
   void Release(Savepoint savepoint);
   /// How many savepoints exist.

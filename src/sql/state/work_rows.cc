@@ -5,19 +5,16 @@
 
 namespace coterie::sql {
 
-bool Work::tracks_rows() const { return database_.host.has_feature(Feature::kMovedRows); }
-
 bool Work::locks_rows() const {
   // At repeatable read the commit finds the conflicts of further rows. More locks would make the
   // transaction stream sooner.
   constexpr std::size_t kSnapshotLocksMax = 10'000;
   return locks_writes() || (isolation_ == txn::Isolation::kSnapshot && !alone_ && !streams_ &&
-                            locks_ < kSnapshotLocksMax && tracks_rows());
+                            locks_ < kSnapshotLocksMax);
 }
 
 SqlStatus Work::RemoveRow(std::string key, txn::Departure::Kind kind,
                           std::string_view destination) {
-  if (!tracks_rows()) return Remove(std::move(key));
   return Write(std::move(key), std::nullopt, kind, destination);
 }
 

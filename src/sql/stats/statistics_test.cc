@@ -71,7 +71,7 @@ TEST_F(StatisticsRefresh, CountsRowsOnce) {
 TEST_F(StatisticsRefresh, StepsEndWhenNothingIsDue) {
   testing::Bed db;
   Database& database = db.database();
-  database.host.knows_statistics = [] { return true; };
+  database.host.stores_statistics = true;
   database.host.being_restored = [] { return true; };
   const auto step = [&] { return db.sim().BlockOn(database.refresher().Step()); };
   const std::string records = StatisticsKey(0).substr(0, 2);

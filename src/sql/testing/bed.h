@@ -40,7 +40,7 @@ class Bed {
   void AllowLeases();
   bool elsewhere_answers = true;   ///< when it is asked to give up its lease
   bool shares_table_locks = true;  ///< false: neither node hears of those of the other
-  /// Both nodes behave as in a cluster of that format version.
+  /// Both nodes behave as in a cluster of that format version, which is 12 or 13.
   void SetVersion(std::uint32_t version);
   /// As a simple query: all statements of `text`, and what the last one gave.
   Seen Ask(Session& session, std::string_view text);

@@ -55,7 +55,7 @@ class MemoryRanges final : public node::Ranges {
   std::size_t mutations_max = 1000;
   bool down = false;                   ///< nobody answers what Run asks
   std::vector<std::string> borders{};  ///< where shards would begin
-  bool runs_programs = true;           ///< as nodes from version 11 on do
+  bool runs_programs = true;           ///< false: as leaders that do not know a program
   std::size_t programs = 0;            ///< pages that were answered so
   std::size_t scans = 0;
   std::size_t snapshots = 0;          ///< rounds to the nodes

@@ -81,9 +81,7 @@ Task<Result<TablePtr>> FindTable(node::ViewHost host, const std::string* keyspac
   }
   const Oid schema = (*catalog)->SchemaOf(table->schema);
   TablePtr found = schema == 0 ? nullptr : (*catalog)->Find(schema, table->name);
-  if (found != nullptr && found->is_partitioned() && mode == Definition::OUTBOX &&
-      HasInsertLogs(host))
-    co_return found;
+  if (found != nullptr && found->is_partitioned() && mode == Definition::OUTBOX) co_return found;
   if (found != nullptr && (found->is_partitioned() || (*catalog)->HasChildren(found->oid()))) {
     co_return Fail(ErrorCode::kUnimplemented,
                    fmt::format("A view cannot be made from '{}', which has partitions or children.",
@@ -109,8 +107,7 @@ void TakeColumns(const Table& table, Definition* out) {
     view::Column& own = *out->add_columns();
     own.set_name(column.name());
     own.set_type(TypeInView(column.type()));
-    if (out->exact_text_rules() && IsLegacyCollation(column.collation()))
-      own.set_collation(column.collation());
+    if (IsLegacyCollation(column.collation())) own.set_collation(column.collation());
   }
   const catalog::Index* const primary = table.primary();
   if (primary == nullptr) return;
@@ -199,10 +196,10 @@ Task<Result<Definition>> DefineView(node::ViewHost host, std::string name,
   out.set_name(std::move(name));
   out.set_select(std::move(select));
   out.set_mode(mode);
-  out.set_unicode_case(HasFeature(map->active_version, Feature::kUnicodeCase));
-  out.set_exact_text_rules(HasFeature(map->active_version, Feature::kSqlTextRules));
-  out.set_postgres_words(out.exact_text_rules());
-  out.set_common_types(HasFeature(map->active_version, Feature::kSqlCommonTypes));
+  out.set_unicode_case(true);
+  out.set_exact_text_rules(true);
+  out.set_postgres_words(true);
+  out.set_common_types(true);
   out.set_schema(table->schema);
   out.set_table(table->name);
   COT_CO_TRY(co_await AddSources(host, from, &out));

@@ -183,8 +183,7 @@ Task<Result<std::vector<relay::EffectBuffer::Row>>> Publish(node::ViewHost host,
     if (i % kRowsOfTurn == kRowsOfTurn - 1) co_await query->Rest();
   }
   COT_CO_TRY(letters.CheckSizes());
-  if (!letters.empty() && host.relay != nullptr &&
-      HasFeature(host.directory->map()->active_version, Feature::kSqlEffects)) {
+  if (!letters.empty() && host.relay != nullptr) {
     // While a topic is down, the rows wait in their source.
     COT_CO_TRY(co_await host.relay->AwaitAll(std::move(keyspace), host.world->Now() + kWithin));
     if (letters.FitRelay()) co_return letters.ToRelayRows();

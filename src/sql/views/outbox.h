@@ -20,9 +20,9 @@ Status CheckOutbox(const ViewSelect& select);
 /// be: with the key aggregateid, the payload as its value, and the other columns as headers. Rows
 /// that no topic would ever accept are counted in `*progress`.
 ///
-/// Before format version 12, or if a record exceeds the relay's limit, it appends the records
-/// itself, and some may be there after an error. Requires: CheckOutbox. Errors: those of
-/// node::Streams; kBadBatch also for a record that is larger than its topic allows.
+/// If a record exceeds the relay's limit, it appends the records itself, and some may be there
+/// after an error. Requires: CheckOutbox. Errors: those of node::Streams; kBadBatch also for a
+/// record that is larger than its topic allows.
 runtime::Task<Result<std::vector<relay::EffectBuffer::Row>>> Publish(
     node::ViewHost host, std::string keyspace, ViewQuery* query, std::span<const RowChange> changes,
     view::Progress* progress);

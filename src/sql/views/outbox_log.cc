@@ -85,7 +85,7 @@ Task<SqlStatus> TryEditMarks(Database* database, const MarkEdit* edit) {
     COT_CO_TRY(work.Put(EntryKey(table->oid()), after.Put(std::move(relation))));
     after.NoteChange(table->oid());
   }
-  COT_CO_TRY(WriteCatalogVersion(*database, after, work));
+  COT_CO_TRY(WriteCatalogVersion(after, work));
   co_return co_await work.Commit();
 }
 
@@ -174,7 +174,7 @@ class InsertLogKeeper final : public node::Feed {
 
   Task<Status> MarkIfDue() {
     runtime::World& world = *host_.world;
-    if (world.Now() < mark_due_ || !HasInsertLogs(host_)) co_return Ok();
+    if (world.Now() < mark_due_) co_return Ok();
     COT_CO_TRY(CheckNotRestoring());
     const MarkEdit add = [this](const Catalog& catalog) { return AddOutboxMark(catalog, outbox_); };
     const Status marked = co_await EditMarks(host_, outbox_.from(0), &add);
@@ -195,10 +195,6 @@ class InsertLogKeeper final : public node::Feed {
 
 }  // namespace
 
-bool HasInsertLogs(const node::ViewHost& host) {
-  return HasFeature(host.directory->map()->active_version, Feature::kSqlInsertLogs);
-}
-
 Result<std::unique_ptr<node::Feed>> OpenOutboxFeed(const node::ViewHost& host,
                                                    const view::Definition& outbox,
                                                    const std::string& position) {
@@ -210,7 +206,7 @@ Result<std::unique_ptr<node::Feed>> OpenOutboxFeed(const node::ViewHost& host,
 }
 
 Task<Status> StopInsertLog(node::ViewHost host, std::string database, std::string view) {
-  if (!HasInsertLogs(host) || host.directory->map()->Find(database) == nullptr) co_return Ok();
+  if (host.directory->map()->Find(database) == nullptr) co_return Ok();
   std::set<std::uint32_t> logs;
   logs.insert(InsertLogStorage(0));  // the table may be gone
   const MarkEdit remove = [&view, &logs](const Catalog& catalog) {
@@ -224,7 +220,7 @@ Task<Status> StopInsertLog(node::ViewHost host, std::string database, std::strin
 }
 
 Task<Status> StopReplacedInsertLog(node::ViewHost host, view::Definition next) {
-  if (!HasInsertLogs(host) || host.directory->map()->Find(next.name()) == nullptr) co_return Ok();
+  if (host.directory->map()->Find(next.name()) == nullptr) co_return Ok();
   COT_CO_ASSIGN(const node::ViewState replaced,
                 co_await node::FindView(host, next.name(), host.world->Now() + kInsertLogTimeout));
   const view::Definition& old = replaced.definition;

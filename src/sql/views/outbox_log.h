@@ -14,9 +14,6 @@ inline bool IsTableOutbox(const view::Definition& definition) {
          definition.rows() == view::Definition::TABLE;
 }
 
-/// Whether the cluster's format version has insert logs.
-bool HasInsertLogs(const node::ViewHost& host);
-
 /// The inserts into the table of an outbox, as RowFeed::ReportInsertsOf has them. `position` and
 /// errors: as node::Feeds::Open. The feed must not be used after an error. Each page must be
 /// published before the next is requested, which removes its records.

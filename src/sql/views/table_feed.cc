@@ -40,8 +40,6 @@ class NarrowingFeed final : public node::Feed {
     if (!position_ || position_->given != 0 || !position_->prefixes.empty()) return std::nullopt;
     // Unpublished records may be left in the log of a placement that has no table any more.
     if (is_outbox_ && position_->scan) return std::nullopt;
-    if (!HasFeature(host_.directory->map()->active_version, Feature::kHistoryHolds))
-      return std::nullopt;
     node::Position narrow = *position_;
     narrow.prefixes = reader_->PrefixesOf(tables_);
     if (narrow.prefixes.empty() || narrow.prefixes.size() > node::Position::kPrefixesMax)

@@ -158,8 +158,6 @@ Task<Result<std::optional<std::string>>> KeyspaceOfViewedTopic(node::ViewHost ho
   COT_CO_TRY(co_await host.streams->CatchUp(host.world->Now() + kViewedTopicTimeout));
   if (may_name_topic && host.streams->Find(from.front()) == nullptr) co_return std::nullopt;
   map = host.directory->map();
-  if (!HasFeature(map->active_version, Feature::kTopicViews))
-    co_return Fail(ErrorCode::kUnimplemented, "views of topics, before all nodes are upgraded");
   if (from.size() > 1 || (may_name_topic && table != from.front())) {
     co_return Fail(ErrorCode::kInvalidArgument,
                    "A view of a topic has no other source, and its FROM must name the topic.");

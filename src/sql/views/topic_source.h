@@ -19,7 +19,7 @@ Result<std::unique_ptr<RowSource>> OpenTopicRows(const node::ViewHost& host, std
 
 /// Nullopt: `from` is not about topics. Else the keyspace of the topic that the SELECT calls
 /// `table`. `from` may name that keyspace, or the topic if no keyspace has its name. Errors:
-/// kNoStream, kInvalidArgument; kUnimplemented, before format version 12.
+/// kNoStream, kInvalidArgument.
 runtime::Task<Result<std::optional<std::string>>> KeyspaceOfViewedTopic(
     node::ViewHost host, std::vector<std::string> from, std::string table);
 

@@ -42,7 +42,7 @@ SqlStatus AlterIndexBy(const PgQuery__AlterTableCmd& c, const Catalog::Index& fo
                       fmt::format("\"{}\" is not a partitioned table", found.index->name()));
       return AttachIndex(drafts, found, *c.def->partition_cmd->name);
     case PG_QUERY__ALTER_TABLE_TYPE__AT_SetRelOptions:
-      return SetIndexOptions(definer, COT_NODES(c.def->list, items), draft());
+      return SetIndexOptions(COT_NODES(c.def->list, items), draft());
     case PG_QUERY__ALTER_TABLE_TYPE__AT_ResetRelOptions:
       ResetStoredOptions(COT_NODES(c.def->list, items), draft()->mutable_options());
       return {};
@@ -81,7 +81,6 @@ Task<SqlStatus> AlterIndex(Definer* definer, const PgQuery__AlterTableStmt* s) {
 SqlStatus Cluster(Definer& definer, const Node& statement) {
   const PgQuery__ClusterStmt& s = *statement.cluster_stmt;
   definer.SetTag("CLUSTER");
-  COT_TRY(definer.CheckNewTableForms("CLUSTER"));
   if (s.relation == nullptr) return {};
   COT_ASSIGN(const TablePtr table, definer.Find(*s.relation, "rm"));
   COT_TRY(CheckOwner(definer.session(), *table));

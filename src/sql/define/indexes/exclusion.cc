@@ -103,7 +103,6 @@ bool RepeatsExclusion(const catalog::Index& index, const catalog::Relation& tabl
 
 SqlStatus AddExclusion(Definer& definer, const PgQuery__Constraint& c, catalog::Relation* table,
                        Definer::Todo* todo) {
-  COT_TRY(definer.CheckUpgraded(Feature::kSqlRangeTypes, "an EXCLUDE constraint"));
   COT_TRY(CheckFields(c.base,
                       "contype conname exclusions including options indexspace access_method "
                       "where_clause deferrable initdeferred"));

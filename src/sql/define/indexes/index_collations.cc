@@ -101,8 +101,7 @@ std::unexpected<SqlError> RefusePartCollation(const Definer& definer, Oid type) 
 
 SqlResult<const Node*> ReadPartCollation(Definer& definer, Nodes clause, const Node* expression,
                                          catalog::IndexPart* part) {
-  const bool collates = definer.session().database.host.has_feature(Feature::kSqlCollations);
-  while (collates && expression != nullptr && expression->node_case == COT_NODE(COLLATE_CLAUSE)) {
+  while (expression != nullptr && expression->node_case == COT_NODE(COLLATE_CLAUSE)) {
     const Nodes inner = COT_NODES(expression->collate_clause, collname);
     COT_TRY(definer.NewBinder().FindCollation(inner, 0));
     if (clause.empty()) clause = inner;
@@ -110,7 +109,7 @@ SqlResult<const Node*> ReadPartCollation(Definer& definer, Nodes clause, const N
   }
   COT_ASSIGN(const Oid collation, definer.NewBinder().FindCollation(clause, 0));
   part->set_collation(collation);
-  part->set_names_collation(collates && !clause.empty());
+  part->set_names_collation(!clause.empty());
   return expression;
 }
 
@@ -147,7 +146,6 @@ SqlStatus CollatePart(const Definer& definer, const Expr& value, bool ordered,
 }
 
 SqlStatus CollateIndexes(Definer& definer, bool rebuilds, catalog::Relation* table) {
-  if (!definer.session().database.host.has_feature(Feature::kSqlCollations)) return {};
   TablePtr now;
   for (catalog::Index& index : *table->mutable_indexes()) {
     if (index.storage() != 0 && !rebuilds) continue;

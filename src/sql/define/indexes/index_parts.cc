@@ -25,14 +25,6 @@ namespace {
 /// The number of a part is one byte of an inverted index's keys. PostgreSQL has the same limit.
 constexpr std::size_t kInvertedPartsMax = 32;
 
-bool HasIndexMethods(const Definer& definer) {
-  return definer.session().database.host.has_feature(Feature::kSqlIndexMethods);
-}
-
-std::unexpected<SqlError> RefuseBeforeIndexMethods(std::string_view words) {
-  return Refuse("0A000", fmt::format("{} is not supported before all nodes are upgraded", words));
-}
-
 SqlStatus CheckDistinctOptions(Nodes options) {
   std::set<std::string_view> seen;
   for (const Node* node : options) {
@@ -89,13 +81,12 @@ class IndexPartReader {
   }
 
  private:
-  /// Returns its type; 0: an expression, before format version 11.
+  /// Returns its type.
   SqlResult<Oid> ReadValue(const PgQuery__IndexElem& element, const Node* expression,
                            catalog::IndexPart* part) const {
     if (expression != nullptr && expression->node_case != COT_NODE(COLUMN_REF)) {
       COT_ASSIGN(*part->mutable_expression(),
                  StoredTextOf(expression, table_->stored, definer_.current()));
-      if (!HasIndexMethods(definer_)) return 0;
       COT_ASSIGN(const ExprPtr value, definer_.NewBinder().BindOver(table_, part->expression(), 0));
       part->set_type(value->type);
       return value->type;
@@ -141,8 +132,7 @@ class IndexPartReader {
     }
     COT_TRY(CheckClassAccepts(definer_, *found, type));
     part->set_operator_class(found->oid);
-    part->set_both_word_rules(found->keys == &kTrigramKeys &&
-                              definer_.session().database.host.has_feature(Feature::kSqlTextRules));
+    part->set_both_word_rules(found->keys == &kTrigramKeys);
     return {};
   }
 
@@ -150,13 +140,11 @@ class IndexPartReader {
   SqlStatus ReadBtreeClass(const PgQuery__IndexElem& element, Oid type,
                            catalog::IndexPart* part) const {
     const Nodes name = COT_NODES(&element, opclass);
-    const OperatorClass* const named =
-        name.empty() || !HasIndexMethods(definer_) ? nullptr : LookUp(name);
+    const OperatorClass* const named = name.empty() ? nullptr : LookUp(name);
     if (named != nullptr && AcceptsType(*named, RepresentationOf(type))) {
       if (named != DefaultOperatorClass(method_.oid, RepresentationOf(type)))
         part->set_operator_class(named->oid);
-      if (definer_.session().database.host.has_feature(Feature::kSqlKeyTypes))
-        part->set_key_type(KeyTypeForClass(*named, type));
+      part->set_key_type(KeyTypeForClass(*named, type));
       if (named->name == "record_image_ops")
         return Refuse("0A000", "operator class \"record_image_ops\" is not supported");
     } else if (SqlStatus known = CheckOperatorClass(name, part->column() == 0 ? 0 : type); !known) {
@@ -175,7 +163,7 @@ class IndexPartReader {
                                          used != nullptr ? used->name : "of a B-tree"));
     }
     COT_TRY(CheckDistinctOptions(options));
-    SetStoredOptions(definer_, options, part->mutable_class_options());
+    SetStoredOptions(options, part->mutable_class_options());
     for (const std::string& option : part->class_options())
       COT_TRY(CheckClassOption(*used, option));
     return {};
@@ -190,8 +178,6 @@ class IndexPartReader {
     part->set_descending(element.ordering == PG_QUERY__SORT_BY_DIR__SORTBY_DESC);
     const bool nulls_first = element.nulls_ordering == PG_QUERY__SORT_BY_NULLS__SORTBY_NULLS_FIRST;
     part->set_nulls_reversed(says_nulls && nulls_first != part->descending());
-    if (part->nulls_reversed() && !HasIndexMethods(definer_))
-      return RefuseBeforeIndexMethods(nulls_first ? "ASC NULLS FIRST" : "DESC NULLS LAST");
     return {};
   }
 
@@ -248,23 +234,21 @@ SqlResult<catalog::Index> ReadIndexDefinition(
     return Refuse("42704", fmt::format("access method \"{}\" does not exist", method));
   catalog::Index index;
   if (found->oid != method_oid::kBtree) {
-    if (!HasIndexMethods(definer))
-      return RefuseBeforeIndexMethods(fmt::format("access method \"{}\"", method));
     if (elements.size() > kInvertedPartsMax)
       return Refuse("54011", "cannot use more than 32 columns in an index");
     index.set_method(found->oid);
   }
   if (elements.size() > 1 && !found->is_multicolumn)
     return RefuseForMethod(*found, "multicolumn indexes");
-  COT_TRY(SetIndexOptions(definer, options, &index));
+  COT_TRY(SetIndexOptions(options, &index));
   IndexPartReader reader(definer, table, &index);
   for (const PgQuery__IndexElem* element : elements) COT_TRY(reader.Add(*element));
   return index;
 }
 
-SqlStatus SetIndexOptions(const Definer& definer, Nodes options, catalog::Index* index) {
+SqlStatus SetIndexOptions(Nodes options, catalog::Index* index) {
   COT_TRY(IsInverted(*index) ? CheckDistinctOptions(options) : CheckStorageOptions(options, 'i'));
-  SetStoredOptions(definer, options, index->mutable_options());
+  SetStoredOptions(options, index->mutable_options());
   if (!IsInverted(*index)) return {};
   for (const std::string& option : index->options())
     COT_TRY(CheckMethodOption(index->method(), option));

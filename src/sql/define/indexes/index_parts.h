@@ -15,7 +15,7 @@ SqlResult<catalog::Index> ReadIndexDefinition(
     Definer& definer, const catalog::Relation& table, std::string_view method,
     const std::vector<const PgQuery__IndexElem*>& elements, Nodes options);
 /// Checks WITH (...) or SET (...), and stores it. Error: 22023.
-SqlStatus SetIndexOptions(const Definer& definer, Nodes options, catalog::Index* index);
+SqlStatus SetIndexOptions(Nodes options, catalog::Index* index);
 /// Finds the classes again after columns have changed their types. Errors: 42704, 42804.
 SqlStatus RenewOperatorClasses(Definer& definer, catalog::Relation* table);
 /// An index that the user owns. Errors: 42P01, 42809, 42501.

@@ -247,7 +247,6 @@ class AggregateDefinition {
 
 SqlStatus CreateAggregate(Definer& definer, const Node& statement) {
   definer.SetTag("CREATE AGGREGATE");
-  COT_TRY(CheckRoutinesUpgraded(definer, "CREATE AGGREGATE"));
   COT_ASSIGN(catalog::Function aggregate,
              AggregateDefinition(definer, *statement.define_stmt).Read());
   return StoreRoutine(definer, statement.define_stmt->replace != 0, &aggregate);

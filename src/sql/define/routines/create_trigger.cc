@@ -130,9 +130,8 @@ SqlStatus SetTriggerCondition(Definer& definer, const Node* written, const Table
                TriggerBinder::BindWhen(binder, table, parsed.statement));
     return CheckWhenColumns(when, *parsed.statement, *trigger, *table);
   };
-  COT_ASSIGN(std::optional<catalog::Bindings> bound, definer.Record(table->stored, text, bind));
+  COT_ASSIGN(*trigger->mutable_bindings(), definer.Record(table->stored, text, bind));
   trigger->set_condition(text);
-  if (bound) *trigger->mutable_bindings() = std::move(*bound);
   // The columns that it names cannot be dropped or get another type. OLD.* names none.
   catalog::Bindings::Name& own = *trigger->mutable_bindings()->add_names();
   own.set_kind("a");
@@ -230,8 +229,6 @@ SqlStatus InstallTrigger(Definer& definer, const PgQuery__CreateTrigStmt& s,
 SqlStatus CreateTrigger(Definer& definer, const Node& statement) {
   const PgQuery__CreateTrigStmt& s = *statement.create_trig_stmt;
   definer.SetTag("CREATE TRIGGER");
-  if (!definer.session().database.host.has_feature(Feature::kSqlTriggers))
-    return Refuse("0A000", "triggers need format version 11");
   COT_TRY(CheckFields(s.base,
                       "replace isconstraint trigname relation funcname args row timing events "
                       "columns when_clause transition_rels deferrable initdeferred constrrel"));

@@ -66,7 +66,6 @@ SqlResult<Oid> FindCastFunction(Definer& definer, const PgQuery__ObjectWithArgs&
 SqlStatus CreateOperator(Definer& definer, const Node& statement) {
   const PgQuery__DefineStmt& s = *statement.define_stmt;
   definer.SetTag("CREATE OPERATOR");
-  COT_TRY(CheckRoutinesUpgraded(definer, "CREATE OPERATOR"));
   COT_ASSIGN(const Oid schema, SchemaForRoutine(definer, COT_NODES(&s, defnames)));
   Oid left = 0, right = 0;
   Nodes function;
@@ -107,7 +106,6 @@ SqlStatus CreateOperator(Definer& definer, const Node& statement) {
 SqlStatus CreateCast(Definer& definer, const Node& statement) {
   const PgQuery__CreateCastStmt& s = *statement.create_cast_stmt;
   definer.SetTag("CREATE CAST");
-  COT_TRY(CheckRoutinesUpgraded(definer, "CREATE CAST"));
   COT_ASSIGN(const TypeRef source, definer.NewBinder().FindTypeOf(*s.sourcetype));
   COT_ASSIGN(const TypeRef target, definer.NewBinder().FindTypeOf(*s.targettype));
   for (const Oid type : {source.type, target.type}) {

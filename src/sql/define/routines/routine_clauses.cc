@@ -77,7 +77,6 @@ SqlStatus SetParameterDefault(Definer& definer, const Node* expression, Oid sche
   Binder binder = definer.NewBinder();
   COT_TRY(RoutineBinder(binder).BindParameterDefault(expression, input->type()));
   COT_ASSIGN(*input->mutable_default_text(), TextOfExpression(expression));
-  if (!definer.session().database.host.has_feature(Feature::kSqlRoutines)) return {};
   COT_ASSIGN(const Parsed parsed, ParseExpression(input->default_text()));
   catalog::Relation owner;
   owner.set_schema(schema);
@@ -85,9 +84,7 @@ SqlStatus SetParameterDefault(Definer& definer, const Node* expression, Oid sche
     COT_TRY(RoutineBinder(recorder).BindParameterDefault(parsed.statement, input->type()));
     return {};
   };
-  COT_ASSIGN(std::optional<catalog::Bindings> bound,
-             definer.Record(owner, input->default_text(), bind));
-  if (bound) *input->mutable_bindings() = std::move(*bound);
+  COT_ASSIGN(*input->mutable_bindings(), definer.Record(owner, input->default_text(), bind));
   return {};
 }
 
@@ -135,7 +132,6 @@ SqlStatus ChangeRoutineSetting(SessionState& session, const PgQuery__VariableSet
     COT_ASSIGN(value, ValueOfSet(name, COT_NODES(&set, args)));
   }
   COT_TRY(Settings(session.settings).Set(name, value));
-  COT_TRY(CheckMayStoreSetting(session, name));
   catalog::Function::Setting& setting = known != all.end() ? *known : *all.Add();
   setting.set_name(std::move(name));
   setting.set_value(std::move(value));

@@ -120,11 +120,6 @@ std::string_view KeywordOfRoutine(PgQuery__ObjectType type) {
   }
 }
 
-SqlStatus CheckRoutinesUpgraded(const Definer& definer, std::string_view what) {
-  if (definer.session().database.host.has_feature(Feature::kSqlRoutines)) return {};
-  return Refuse("0A000", fmt::format("{} is not supported before all nodes are upgraded", what));
-}
-
 SqlResult<Oid> SchemaForRoutine(Definer& definer, Nodes name) {
   const SessionState& session = definer.session();
   const DottedName words = DottedNameOf(name);
@@ -132,7 +127,6 @@ SqlResult<Oid> SchemaForRoutine(Definer& definer, Nodes name) {
   const std::string_view schema = WrittenSchema(words);
   if (schema.empty() ? !session.CreatesInTemporary() : schema != "pg_temp")
     return session.CreationSchema(schema);
-  COT_TRY(CheckRoutinesUpgraded(definer, "a temporary function"));
   definer.BeTemporary();
   return kTemporary;
 }

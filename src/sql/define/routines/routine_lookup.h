@@ -44,7 +44,5 @@ bool NeedsNoConversion(Oid from, Oid to, const CatalogNames& names);
 SqlResult<Oid> SchemaForRoutine(Definer& definer, Nodes name);
 /// "FUNCTION", "AGGREGATE" and so on, as in a command's tag.
 std::string_view KeywordOfRoutine(PgQuery__ObjectType type);
-/// Error: 0A000, some node does not have format version 11 yet.
-SqlStatus CheckRoutinesUpgraded(const Definer& definer, std::string_view what);
 
 }  // namespace coterie::sql

@@ -17,10 +17,8 @@ namespace coterie::sql {
 
 namespace {
 
-SqlStatus BeginAlterRoutine(Definer& definer, PgQuery__ObjectType type) {
-  const std::string tag = fmt::format("ALTER {}", KeywordOfRoutine(type));
-  definer.SetTag(tag);
-  return CheckRoutinesUpgraded(definer, tag);
+void SetAlterRoutineTag(Definer& definer, PgQuery__ObjectType type) {
+  definer.SetTag(fmt::format("ALTER {}", KeywordOfRoutine(type)));
 }
 
 std::unexpected<SqlError> IsAggregateFunction(const catalog::Function& function, std::string hint) {
@@ -41,7 +39,7 @@ SqlStatus RefuseExtensionMember(const catalog::Function& function) {
 
 SqlStatus AlterRoutine(Definer& definer, const Node& statement) {
   const PgQuery__AlterFunctionStmt& s = *statement.alter_function_stmt;
-  COT_TRY(BeginAlterRoutine(definer, s.objtype));
+  SetAlterRoutineTag(definer, s.objtype);
   COT_ASSIGN(const FunctionPtr found, FindRoutine(definer, *s.func, s.objtype));
   if (KindOf(*found) == RoutineKind::kAggregate) return IsAggregateFunction(*found, "");
   COT_TRY(RefuseExtensionMember(*found));
@@ -62,7 +60,7 @@ SqlStatus StoreMovedRoutine(Definer& definer, catalog::Function routine) {
 
 SqlStatus RenameRoutine(Definer& definer, const Node& statement) {
   const PgQuery__RenameStmt& s = *statement.rename_stmt;
-  COT_TRY(BeginAlterRoutine(definer, s.rename_type));
+  SetAlterRoutineTag(definer, s.rename_type);
   COT_ASSIGN(const FunctionPtr found, FindRoutine(definer, *s.object, s.rename_type));
   catalog::Function routine = *found;
   routine.set_name(s.newname);
@@ -71,7 +69,7 @@ SqlStatus RenameRoutine(Definer& definer, const Node& statement) {
 
 SqlStatus SetSchemaOfRoutine(Definer& definer, const Node& statement) {
   const PgQuery__AlterObjectSchemaStmt& s = *statement.alter_object_schema_stmt;
-  COT_TRY(BeginAlterRoutine(definer, s.object_type));
+  SetAlterRoutineTag(definer, s.object_type);
   COT_ASSIGN(const FunctionPtr found, FindRoutine(definer, *s.object, s.object_type));
   if (found->schema() == kTemporary || std::string_view(s.newschema) == "pg_temp")
     return Refuse("0A000", "cannot move objects into or out of temporary schemas");

@@ -148,18 +148,14 @@ SqlStatus SetPartitionActions(TableDrafts& drafts, Oid partition, const std::str
 SqlStatus SetForeignKeyState(TableDrafts& drafts, Oid table, const std::string& state,
                              bool recurses) {
   const SessionState& session = drafts.definer().session();
-  const bool by_partition = session.database.host.has_feature(Feature::kSqlPartitionActions);
-  if (by_partition) COT_TRY(SetPartitionActions(drafts, table, state));
+  COT_TRY(SetPartitionActions(drafts, table, state));
   const std::vector<TablePtr> referencing = drafts.definer().current().ReferencingTables(table);
   if (drafts.Peek(table).foreign_keys().empty() && referencing.empty()) return {};
   COT_TRY(CheckMayDefine(session));
-  if (!state.empty() && !session.database.host.has_feature(Feature::kSqlTriggers))
-    return Refuse("0A000", "DISABLE TRIGGER ALL needs format version 11");
   for (catalog::ForeignKey& key : *drafts.Open(table).table.mutable_foreign_keys())
     key.set_check_enabled(state);
   // The partitions record the state, so later ones start enabled. Only version 11 disabled the key.
-  if (by_partition && drafts.Peek(table).has_partition_key() && !(recurses && state.empty()))
-    return {};
+  if (drafts.Peek(table).has_partition_key() && !(recurses && state.empty())) return {};
   for (const TablePtr& other : referencing) {
     for (catalog::ForeignKey& key : *drafts.Open(other->oid()).table.mutable_foreign_keys()) {
       if (key.table() == table) key.set_action_enabled(state);

@@ -69,14 +69,7 @@ SqlStatus StoreSecurity(Definer& definer, Oid entry, catalog::Security security)
 
 SqlStatus CheckMayBecomeOwner(SessionState& session, RoleId role) {
   const ActorPtr actor = CurrentActor(session);
-  if (!actor->owns_all()) COT_TRY(CheckMemberOf(session, *actor, role));
-  if (HasOwnership(session) || ActorOf(session, role)->has_database) return {};
-  SqlError warning{.state = "01000"};
-  warning.message = fmt::format("\"{}\" does not become the owner before all nodes are upgraded",
-                                RoleNameOf(session, role));
-  warning.hint = "Run ALTER ... OWNER TO after the upgrade.";
-  session.Notice("WARNING", std::move(warning));
-  return {};
+  return actor->owns_all() ? SqlStatus() : CheckMemberOf(session, *actor, role);
 }
 
 access::Refusal EditHolder(access::Users& users, RoleId role, const HolderEdit& edit) {
@@ -113,7 +106,7 @@ void EditGrantOnKeys(SessionState& session, RoleId role, const access::Grant& gr
 
 void AdmitGuest(SessionState& session, RoleId role) {
   const access::Users& users = VisibleUsers(session);
-  if (!HasOwnership(session) || IsGuest(session, role)) return;
+  if (IsGuest(session, role)) return;
   if (role != kPublicRoleId && !FindPrincipal(users, role)) return;
   // After REVOKE CONNECT FROM PUBLIC, the owner of a table no longer decides who connects.
   const std::string& database = session.start.database;
@@ -163,10 +156,10 @@ void AuditAtCommit(SessionState& session, std::string_view text, std::string_vie
 }
 
 void SetDatabaseOwner(SessionState& session, const std::string& database, RoleId to) {
-  const auto make = [database, to, records = HasOwnership(session)](access::Users& users) {
+  const auto make = [database, to](access::Users& users) {
     catalog::DatabaseSecurity record = DatabaseSecurityIn(users, database);
     const RoleId from = OwnerOf(record.security());
-    if (records && from != to) {
+    if (from != to) {
       catalog::Security& security = *record.mutable_security();
       if (security.has_acl()) ReplaceAclRole(from, to, security.mutable_acl());
       security.set_owner(to);
@@ -175,9 +168,9 @@ void SetDatabaseOwner(SessionState& session, const std::string& database, RoleId
       if (refusal != access::Refusal::kNone) return refusal;
     }
     // What was revoked from the former owner stays revoked.
-    if (records && !IsConnectListed(users, database, to)) return access::Refusal::kNone;
+    if (!IsConnectListed(users, database, to)) return access::Refusal::kNone;
     return EditHolder(users, to, [&](access::Users& all, const access::Holder& holder) {
-      return AddGrant(all, holder, records ? ConnectGrant(database) : DatabaseGrant(database));
+      return AddGrant(all, holder, ConnectGrant(database));
     });
   };
   AddRoleChange(session, {.what = fmt::format("ALTER DATABASE {} OWNER TO {}", database,

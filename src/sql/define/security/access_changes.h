@@ -39,8 +39,7 @@ void NoteAccessChange(SessionState& session);
 /// Has the audit log record the statement when its transaction commits.
 void AuditAtCommit(SessionState& session, std::string_view text, std::string_view tag);
 
-/// Makes the role the owner of a database at the commit. Before format version 11, which has no
-/// owners, it gets the whole keyspace instead.
+/// Makes the role the owner of a database at the commit.
 void SetDatabaseOwner(SessionState& session, const std::string& database, RoleId to);
 /// Unless PUBLIC has CONNECT, a privilege in the database no longer lets these roles connect.
 /// kPublicRoleId stands for all roles.

@@ -71,17 +71,6 @@ SqlStatus CheckNewReferences(const SessionState& session, const Catalog& now, co
   return {};
 }
 
-/// CREATE TABLE AS over a system table can get a type without naming it.
-SqlStatus CheckColumnTypesKnown(const SessionState& session, const catalog::Relation& relation) {
-  if (session.database.host.has_feature(Feature::kSqlMoreBuiltins)) return {};
-  for (const catalog::Column& column : relation.columns()) {
-    if (SinceOfType(column.type()) <= kSinceBase) continue;
-    return Refuse("0A000", fmt::format("type {} is not supported before all nodes are upgraded",
-                                       FormatType(column.type(), -1)));
-  }
-  return {};
-}
-
 /// A cast changes what other users' queries do, so one of its types must be the user's own.
 SqlStatus CheckMayCreateCast(const SessionState& session, const Catalog& now,
                              const catalog::Function& cast) {
@@ -115,8 +104,7 @@ catalog::Security DefinitionGuard::NewSecurity(const Catalog& now, AclKind kind,
   catalog::Security out;
   out.set_owner(owner);
   out.set_follows_path(!session_.names().of_version_11());
-  if (kind == AclKind::kSequence || schema == kTemporary)
-    out.set_exact(owner != 0 && HasExactGrants(session_));
+  if (kind == AclKind::kSequence || schema == kTemporary) out.set_exact(owner != 0);
   const catalog::DefaultAcl* const global = FindDefaultAcl(now, kPgCatalog, owner, kind);
   const catalog::DefaultAcl* const local = FindDefaultAcl(now, schema, owner, kind);
   if (global == nullptr && local == nullptr) return out;
@@ -141,7 +129,6 @@ SqlStatus DefinitionGuard::AdmitEntry(const Catalog& now, Oid schema, AclKind ki
     COT_TRY(schema == 0 ? SqlStatus() : CheckMayCreateIn(session_, now, schema));
     created_.insert(object->oid());
     object->clear_security();
-    if (!HasOwnership(session_)) return {};
     const RoleId owner = new_owner_.value_or(CurrentActor(session_)->id);
     if (owner == 0 && schema != kTemporary)
       return DenyPrivilege("database", session_.start.database);
@@ -164,7 +151,6 @@ SqlStatus DefinitionGuard::AdmitEntry(const Catalog& now, Oid schema, AclKind ki
 
 SqlStatus DefinitionGuard::Admit(const Catalog& now, catalog::Relation* relation) {
   const TablePtr old = now.Find(relation->oid());
-  COT_TRY(CheckColumnTypesKnown(session_, *relation));
   const bool replaced = old != nullptr && !relation->has_security() && old->stored.has_security();
   if (old == nullptr || replaced || (created_.contains(relation->oid()) && !grants_))
     CopyRelationSecurity(old.get(), relation);
@@ -176,7 +162,7 @@ SqlStatus DefinitionGuard::Admit(const Catalog& now, catalog::Relation* relation
   if (table != nullptr &&
       (old == nullptr || old->stored.sequence().owner_table() != table->oid())) {
     if (!created_.contains(table->oid())) COT_TRY(CheckOwner(session_, *table));
-    if (old == nullptr && HasOwnership(session_)) {
+    if (old == nullptr) {
       *relation->mutable_security() =
           NewSecurity(now, kind, relation->schema(), OwnerOf(table->stored.security()));
     }

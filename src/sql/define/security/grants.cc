@@ -80,9 +80,7 @@ class Granter {
       COT_TRY(CheckSchemaUsage(session_, schema));
       if (schema == kPgCatalog || schema == kInformationSchema) COT_TRY(OnBuiltIn());
       std::vector<Oid> entries = definer_.current().MembersOf(schema);
-      if (session_.database.host.has_feature(Feature::kSqlExtensions))
-        std::ranges::copy(MemberFunctionsIn(definer_.current(), schema),
-                          std::back_inserter(entries));
+      std::ranges::copy(MemberFunctionsIn(definer_.current(), schema), std::back_inserter(entries));
       for (const Oid entry : entries) {
         if (IsAmongAll(definer_.current(), entry, kind_)) COT_TRY(OnEntry(entry));
       }
@@ -263,24 +261,12 @@ class Granter {
   /// The writers of its table may use a sequence without Security.exact. That becomes their grant
   /// of USAGE before the table gets another writer, and before a REVOKE on the sequence.
   SqlStatus ConvertImpliedUsage(const SecuredEntry& entry) {
-    if (clause_.is_grant && entry.kind == AclKind::kTable && HasExactGrants(session_)) {
+    if (clause_.is_grant && entry.kind == AclKind::kTable) {
       for (const TablePtr& sequence : definer_.current().OwnedSequences(entry.oid))
         COT_TRY(MakeSequenceExact(*sequence));
     }
     if (clause_.is_grant || entry.kind != AclKind::kSequence) return {};
-    const TablePtr sequence = definer_.current().Find(entry.oid);
-    if (HasExactGrants(session_)) return MakeSequenceExact(*sequence);
-    const catalog::Acl implied = ImpliedUsageOf(definer_.current(), *sequence);
-    const auto is_grantee = [this](const catalog::AclItem& item) {
-      return std::ranges::count(clause_.grantees, item.grantee()) > 0;
-    };
-    if ((clause_.On(entry.kind) & privilege::kUsage) == 0 || clause_.grant_option ||
-        std::ranges::none_of(implied.items(), is_grantee)) {
-      return {};
-    }
-    return Refuse("0A000",
-                  "revoking USAGE on a sequence from a writer of its table is not supported before "
-                  "all nodes are upgraded");
+    return MakeSequenceExact(*definer_.current().Find(entry.oid));
   }
 
   SqlStatus MakeSequenceExact(const Table& sequence) {
@@ -399,7 +385,6 @@ SqlStatus RunGrant(Definer& definer, const Node& statement) {
   SessionState& session = definer.session();
   const std::string_view tag = s.is_grant ? "GRANT" : "REVOKE";
   definer.SetTag(std::string(tag));
-  COT_TRY(CheckHasOwnership(session, "GRANT within CREATE SCHEMA"));
   if (IgnoreGrantWithoutAcl(s, session)) return {};
   COT_ASSIGN(const GrantableKind kind, GrantableKindOf(s.objtype));
   // GRANT ON TABLE may name sequences too.
@@ -417,7 +402,6 @@ SqlStatus AlterDefaultPrivileges(Definer& definer, const Node& statement) {
   const PgQuery__AlterDefaultPrivilegesStmt& s = *statement.alter_default_privileges_stmt;
   SessionState& session = definer.session();
   definer.SetTag(std::string(kTag));
-  COT_TRY(CheckHasOwnership(session, kTag));
   std::vector<RoleId> roles;
   std::vector<Oid> schemas;
   COT_TRY(ReadDefaultAclScope(definer, COT_NODES(&s, options), &roles, &schemas));

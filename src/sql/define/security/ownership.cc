@@ -49,7 +49,6 @@ SqlResult<bool> BeginTransfer(Definer& definer, const SecuredEntry& entry, RoleI
     return DenyOwnership(entry.word, entry.name);
   if (OwnerOf(entry.security) == to) return false;
   COT_TRY(CheckMayBecomeOwner(session, to));
-  if (!HasOwnership(session)) return false;
   if (entry.kind == AclKind::kSchema ||
       entry.system_table == SystemTableOf(ObjectKind::kPublication)) {
     COT_TRY(CheckDatabasePrivilege(session, privilege::kCreate));
@@ -249,7 +248,7 @@ SqlStatus ChangeRelationOwner(Definer& definer, const PgQuery__RoleSpec& owner,
   SecuredEntry entry = *FindSecured(definer.current(), relation->oid());
   entry.security = relation->security();
   const TablePtr table = definer.current().Find(relation->sequence().owner_table());
-  if (table != nullptr && HasOwnership(definer.session()) && OwnerOf(entry.security) != to &&
+  if (table != nullptr && OwnerOf(entry.security) != to &&
       OwnerOf(table->stored.security()) != to && !CurrentActor(definer.session())->owns_all()) {
     SqlError error{.state = "0A000"};
     error.message = fmt::format("cannot change owner of sequence \"{}\"", relation->name());
@@ -287,7 +286,6 @@ SqlStatus ReassignOwned(Definer& definer, const Node& statement) {
   const PgQuery__ReassignOwnedStmt& s = *statement.reassign_owned_stmt;
   SessionState& session = definer.session();
   definer.SetTag(std::string(kTag));
-  COT_TRY(CheckHasOwnership(session, kTag));
   COT_ASSIGN(const RoleSet from, OwnersNamed(session, COT_NODES(&s, roles), "reassign"));
   COT_ASSIGN(const RoleId to, RoleIdOf(session, *s.newrole));
   if (!CurrentActor(session)->Owns(to))
@@ -311,7 +309,6 @@ runtime::Task<SqlStatus> DropOwned(Definer* definer, const Node* statement) {
   const PgQuery__DropOwnedStmt& s = *statement->drop_owned_stmt;
   SessionState& session = definer->session();
   definer->SetTag(std::string(kTag));
-  COT_CO_TRY(CheckHasOwnership(session, kTag));
   COT_CO_ASSIGN(const RoleSet roles, OwnersNamed(session, COT_NODES(&s, roles), "drop"));
   definer->guard().AllowAll();
   std::vector<Oid> owned;

@@ -68,9 +68,8 @@ SqlResult<catalog::PolicyExpression> DefinePolicyExpression(Definer& definer, co
     COT_ASSIGN(bound, std::move(result));
     return {};
   };
-  COT_ASSIGN(std::optional<catalog::Bindings> bindings,
-             definer.Record(table->stored, out.text(), bind));
-  *out.mutable_bindings() = std::move(bindings).value_or(catalog::Bindings());
+  COT_ASSIGN(catalog::Bindings bindings, definer.Record(table->stored, out.text(), bind));
+  *out.mutable_bindings() = std::move(bindings);
   ColumnsOf(*bound).ForEach([&](ColumnId column) {
     if (column < width) out.add_used(static_cast<std::uint32_t>(column) + 1);
   });
@@ -131,7 +130,6 @@ SqlStatus FillPolicyParts(Definer& definer, const TablePtr& table, const Stateme
 }
 
 SqlResult<TablePtr> FindPolicyTable(Definer& definer, const PgQuery__RangeVar& name) {
-  COT_TRY(CheckHasOwnership(definer.session(), "row-level security"));
   COT_ASSIGN(TablePtr table, definer.Find(name, "r"));
   COT_TRY(CheckOwner(definer.session(), *table));
   return table;
@@ -146,7 +144,6 @@ SqlResult<TablePtr> FindPolicyTable(Definer& definer, Nodes name) {
   table.relname = name[name.size() - 2]->string->sval;
   if (name.size() > 2) table.schemaname = name[name.size() - 3]->string->sval;
   if (name.size() > 3) table.catalogname = name[0]->string->sval;
-  COT_TRY(CheckHasOwnership(definer.session(), "row-level security"));
   return definer.Find(table, "r");
 }
 
@@ -186,7 +183,6 @@ SqlStatus SavePolicies(Definer& definer, catalog::Relation table, std::string ta
 
 SqlStatus SetRowSecurity(Definer& definer, PgQuery__AlterTableType command,
                          catalog::Relation* table) {
-  COT_TRY(CheckHasOwnership(definer.session(), "row-level security"));
   if (table->kind() != "r" || !table->query().empty())
     return Refuse("42809", fmt::format("\"{}\" is not a table", table->name()));
   const bool enables = command == PG_QUERY__ALTER_TABLE_TYPE__AT_EnableRowSecurity;

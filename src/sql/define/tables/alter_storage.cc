@@ -55,9 +55,8 @@ SqlStatus SetColumnStorage(const AlterCommand& c, catalog::Column* column) {
       const int target = given->integer->ival;
       if (target < -1)
         return Refuse("22023", fmt::format("statistics target {} is too low", target));
-      if (c.definer().has_new_table_forms())
-        column->set_statistics(
-            static_cast<std::uint32_t>(std::min(target, kStatisticsTargetMax) + 1));
+      column->set_statistics(
+          static_cast<std::uint32_t>(std::min(target, kStatisticsTargetMax) + 1));
       return {};
     }
     case PG_QUERY__ALTER_TABLE_TYPE__AT_SetStorage: {
@@ -83,7 +82,7 @@ SqlStatus SetColumnStorage(const AlterCommand& c, catalog::Column* column) {
         if (name != "n_distinct" && name != "n_distinct_inherited")
           return Refuse("22023", fmt::format("unrecognized parameter \"{}\"", name));
       }
-      SetStoredOptions(c.definer(), COT_NODES(given->list, items), column->mutable_options());
+      SetStoredOptions(COT_NODES(given->list, items), column->mutable_options());
       return {};
   }
 }
@@ -155,9 +154,7 @@ void ResetStoredOptions(Nodes options, google::protobuf::RepeatedPtrField<std::s
   }
 }
 
-void SetStoredOptions(const Definer& definer, Nodes options,
-                      google::protobuf::RepeatedPtrField<std::string>* stored) {
-  if (!definer.has_new_table_forms()) return;
+void SetStoredOptions(Nodes options, google::protobuf::RepeatedPtrField<std::string>* stored) {
   ResetStoredOptions(options, stored);
   for (const Node* node : options) {
     const std::string name = StoredOptionName(*node->def_elem);
@@ -178,17 +175,16 @@ SqlStatus AlterRelationOptions(const AlterCommand& c) {
   const bool is_view = table.kind() == "v";
   COT_ASSIGN(const keyspace::Placement before, PlacementOfOptions(table));
   if (c.written.subtype == PG_QUERY__ALTER_TABLE_TYPE__AT_ResetRelOptions) {
-    if (is_view) ResetViewOptions(options, session.database, &table);
+    if (is_view) ResetViewOptions(options, &table);
     if (!is_view) ResetStoredOptions(options, table.mutable_options());
     return ApplyNewPlacement(c, before);
   }
   COT_TRY(CheckStorageOptions(options, is_view ? 'v' : table.has_partition_key() ? 'p' : 'r'));
   if (!is_view) {
-    COT_TRY(CheckPlacementUpgraded(c.definer(), options));
-    SetStoredOptions(c.definer(), options, table.mutable_options());
+    SetStoredOptions(options, table.mutable_options());
     return ApplyNewPlacement(c, before);
   }
-  COT_TRY(SetViewOptions(options, session.database, &table));
+  COT_TRY(SetViewOptions(options, &table));
   return CheckCheckOption(session, table);
 }
 

@@ -23,24 +23,13 @@ constexpr std::uint32_t kLikeComments = 1, kLikeCompression = 2, kLikeConstraint
                         kLikeDefaults = 8, kLikeGenerated = 16, kLikeIdentity = 32,
                         kLikeIndexes = 64, kLikeStatistics = 128, kLikeStorage = 256;
 
-SqlStatus CheckCreateClauses(const Definer& definer, const PgQuery__CreateStmt& s) {
-  const auto is_like = [](const Node* node) {
-    return node->node_case == COT_NODE(TABLE_LIKE_CLAUSE);
-  };
-  const std::string_view words = s.partspec != nullptr || s.partbound != nullptr ? "partitioning"
-                                 : s.n_inh_relations > 0                         ? "inheritance"
-                                 : s.of_typename != nullptr                      ? "CREATE TABLE OF"
-                                 : std::ranges::any_of(COT_NODES(&s, table_elts), is_like)
-                                     ? "CREATE TABLE LIKE"
-                                     : "";
-  if (!words.empty()) COT_TRY(definer.CheckNewTableForms(words));
+SqlStatus CheckCreateClauses(const PgQuery__CreateStmt& s) {
   if (s.partspec != nullptr && s.partbound == nullptr && s.n_inh_relations > 0)
     return Refuse("42P17", "cannot create partitioned table as inheritance child");
   COT_TRY(CheckFields(s.base,
                       "relation table_elts inh_relations partbound partspec of_typename options "
                       "oncommit tablespacename access_method if_not_exists"));
   COT_TRY(CheckPlacement(s.tablespacename, s.access_method));
-  COT_TRY(CheckPlacementUpgraded(definer, COT_NODES(&s, options)));
   return CheckStorageOptions(COT_NODES(&s, options), s.partspec != nullptr ? 'p' : 'r');
 }
 
@@ -60,7 +49,7 @@ class TableCreation {
         table_(draft_.table) {}
 
   Task<SqlStatus> Run() {
-    SetStoredOptions(definer_, COT_NODES(&s_, options), table_.mutable_options());
+    SetStoredOptions(COT_NODES(&s_, options), table_.mutable_options());
     if (s_.partbound != nullptr) table_.mutable_partition_bound();
     for (const Node* node : COT_NODES(&s_, inh_relations)) COT_CO_TRY(Inherit(*node->range_var));
     if (s_.of_typename != nullptr) COT_CO_TRY(AddColumnsOfType());
@@ -323,7 +312,7 @@ class TableCreation {
 
 Task<SqlStatus> Definer::CreateTable(const PgQuery__CreateStmt* s) {
   tag_ = "CREATE TABLE";
-  COT_CO_TRY(CheckCreateClauses(*this, *s));
+  COT_CO_TRY(CheckCreateClauses(*s));
   COT_CO_TRY(SetAtCommit(s->oncommit, *s->relation));
   auto fresh = NewRelation(*s->relation, "r");
   if (s->if_not_exists && SkipsExisting(fresh)) co_return SqlStatus();

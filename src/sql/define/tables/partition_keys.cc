@@ -78,7 +78,7 @@ SqlResult<catalog::IndexPart> ReadKeyPart(Definer& definer, const PgQuery__Parti
 
 /// Records an operator class whose equality is not that of the part's type.
 void ApplyPartitionKeyClass(Definer& definer, Nodes name, int at, catalog::PartitionKey* key) {
-  if (name.empty() || !definer.session().database.host.has_feature(Feature::kSqlKeyTypes)) return;
+  if (name.empty()) return;
   const Oid method =
       StrategyOf(*key) == PartitionStrategy::kHash ? method_oid::kHash : method_oid::kBtree;
   const OperatorClass* const named =
@@ -177,7 +177,7 @@ SqlResult<catalog::PartitionKey> ReadPartitionKey(Definer& definer,
     }
     return {};
   }));
-  if (bound && !texts.empty()) *key.mutable_bindings() = std::move(*bound);
+  if (!texts.empty()) *key.mutable_bindings() = std::move(bound);
   for (int i = 0; i < key.types_size(); ++i) {
     const PgQuery__PartitionElem& element = *elements[static_cast<std::size_t>(i)]->partition_elem;
     const Oid type = key.types(i);

@@ -81,9 +81,8 @@ SqlStatus AlterValidateConstraint(const AlterCommand& command);
 SqlStatus AlterDeferral(const AlterCommand& command);
 
 // alter_storage.cc: what is stored and shown, but has no effect here.
-/// WITH (...) or SET (...) of a table, an index or a column. Stores nothing before version 11.
-void SetStoredOptions(const Definer& definer, Nodes options,
-                      google::protobuf::RepeatedPtrField<std::string>* stored);
+/// WITH (...) or SET (...) of a table, an index or a column.
+void SetStoredOptions(Nodes options, google::protobuf::RepeatedPtrField<std::string>* stored);
 void ResetStoredOptions(Nodes options, google::protobuf::RepeatedPtrField<std::string>* stored);
 /// As attcompression; "": the default. Error: 22023.
 SqlResult<std::string> CompressionOf(std::string_view method);

@@ -9,7 +9,7 @@
 #include "sql/catalog/inheritance.h"
 #include "sql/define/indexes/backfill.h"
 #include "sql/define/indexes/index_collations.h"
-#include "sql/define/tables/span_lock.h"
+#include "sql/define/tables/writer_locks.h"
 #include "sql/run/inner.h"
 #include "sql/run/open_plan.h"
 #include "sql/run/write/routing.h"

@@ -58,20 +58,10 @@ SqlResult<keyspace::Placement> PlacementOfRelation(const Catalog& catalog,
   return PlacementOfOptions(table != nullptr ? table->stored : relation);
 }
 
-SqlStatus CheckPlacementUpgraded(const Definer& definer, Nodes options) {
-  for (const Node* node : options) {
-    const std::string_view name = node->def_elem->defname;
-    if (IsPlacementOption(name)) return definer.CheckUpgraded(Feature::kPlacement, name);
-  }
-  return {};
-}
-
-SqlStatus SetViewPlacement(const Definer& definer, Nodes options, catalog::Relation* view) {
-  COT_TRY(CheckPlacementUpgraded(definer, options));
-  SetStoredOptions(definer, options, view->mutable_options());
+void SetViewPlacement(Nodes options, catalog::Relation* view) {
+  SetStoredOptions(options, view->mutable_options());
   EraseFrom(view->mutable_options(),
             [](const std::string& option) { return !IsStoredPlacementOption(option); });
-  return {};
 }
 
 SqlStatus InheritPlacement(const catalog::Relation& parent, catalog::Relation* partition) {

@@ -11,10 +11,8 @@ namespace coterie::sql {
 SqlResult<keyspace::Placement> PlacementOfRelation(const Catalog& catalog,
                                                    const catalog::Relation& relation);
 
-/// Error 0A000: WITH (...) or SET (...) names a placement before all nodes are upgraded.
-SqlStatus CheckPlacementUpgraded(const Definer& definer, Nodes options);
 /// Copies the placement among the options into a new materialized view, which keeps no others.
-SqlStatus SetViewPlacement(const Definer& definer, Nodes options, catalog::Relation* view);
+void SetViewPlacement(Nodes options, catalog::Relation* view);
 
 /// A partition without a placement gets its parent's, and one without confine_to gets that. Errors:
 /// those of CheckPartitionPlacement.

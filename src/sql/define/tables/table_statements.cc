@@ -90,7 +90,6 @@ SqlStatus SetRelationSchema(Definer& definer, const Node& statement) {
     return {"ALTER MATERIALIZED VIEW", "m"};
   }();
   definer.SetTag(tag);
-  COT_TRY(definer.CheckNewTableForms("SET SCHEMA"));
   const SqlResult<TablePtr> found = definer.Find(*s.relation, kinds);
   if (s.missing_ok && definer.SkipsMissing(found)) return {};
   COT_ASSIGN(const TablePtr old, SqlResult<TablePtr>(found));

@@ -184,7 +184,6 @@ bool MayStopEarly(const TableScan& scan, const Group* group) {
 std::shared_ptr<const PushedScan> PushScan(const TableScan& scan, const Group* group,
                                            const RuntimeFilter::Key* filters, Execution& x,
                                            const Frame& frame) {
-  if (!x.session.database.host.knows_scan_programs()) return std::make_shared<PushedScan>();
   return ProgramBuilder(scan, x, frame).Build(group, filters);
 }
 

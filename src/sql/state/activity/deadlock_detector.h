@@ -10,7 +10,7 @@ namespace coterie::sql {
 class Monitor;
 
 /// Finds the deadlocks that sessions of this reactor are to break, and sets their
-/// SessionActivity::deadlock (activity/README.md, "Deadlocks"). It needs Feature::kSqlLocks.
+/// SessionActivity::deadlock (activity/README.md, "Deadlocks").
 class DeadlockDetector {
  public:
   /// Both outlive it.

@@ -76,8 +76,6 @@ class SessionActivity {
   std::optional<DeadlockVerdict> deadlock;
   /// See TransactionIds. 0: it has not asked for one.
   std::uint64_t transaction_id = 0;
-  bool holds_catalog_turn = false;
-  std::set<std::pair<Oid, TableLockMode>> table_locks;
   runtime::ListNode works;     ///< the Works in which it may hold locks or wait
   runtime::ListNode progress;  ///< its Progress objects
 

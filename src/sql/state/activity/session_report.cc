@@ -1,7 +1,6 @@
 #include "sql/state/activity/session_report.h"
 
 #include <chrono>
-#include <set>
 #include <utility>
 #include <vector>
 
@@ -36,7 +35,7 @@ Wait WaitForKey(const Catalog& catalog, std::string_view key, Instant since) {
             .mode = TableLockMode::kExclusive,
             .table = table == nullptr ? 0 : table->oid()};
   }
-  // See serve/table_locks.cc. Only a schema change takes such a lock without saying so.
+  // See serve/table_fences.cc.
   const std::string of_tables = TurnKey() + EntryKey(0).substr(0, 2);
   if (!key.starts_with(of_tables))
     return {.event = WaitEvent::kCatalogLock, .since = since, .mode = TableLockMode::kExclusive};
@@ -67,35 +66,8 @@ void ReportSchemaLocks(SessionState& session, activity::Session* out) {
   }
 }
 
-/// Before format version 12, a writer takes a table's lock only at its commit, and only if the
-/// table has ever been locked. The lock is listed from the first write, as in PostgreSQL.
-void ReportUsedTables(SessionState& session, const Wait& wait, activity::Session* out) {
-  std::set<std::pair<Oid, TableLockMode>> tables = session.activity.table_locks;
-  for (const Work* const work : WorksOfSession(session.activity)) {
-    if (work->transaction() == nullptr) continue;
-    for (const auto& [table, catalog] : work->written())
-      tables.emplace(table, TableLockMode::kRowExclusive);
-  }
-  for (const auto* running = session.running; running != nullptr; running = running->outer) {
-    if (running->uses == nullptr) continue;
-    for (const auto& [table, needed] : *running->uses) {
-      const bool writes = (needed & privilege::kChanges) != 0;
-      tables.emplace(table, writes ? TableLockMode::kRowExclusive : TableLockMode::kAccessShare);
-    }
-  }
-  if (wait.event == WaitEvent::kTableLock) tables.erase({wait.table, wait.mode});
-  for (const auto& [table, mode] : tables) {
-    if (table < kFirstTemporaryOid)
-      ReportLock(activity::Lock::RELATION, table, "", mode, /*waits=*/false, out);
-  }
-}
-
-void ReportHeldLocks(SessionState& session, const Wait& wait, activity::Session* out) {
-  if (session.schema_locks != nullptr && session.schema_locks->is_in_use()) {
-    ReportSchemaLocks(session, out);
-  } else {
-    ReportUsedTables(session, wait, out);
-  }
+void ReportHeldLocks(SessionState& session, activity::Session* out) {
+  if (session.schema_locks != nullptr) ReportSchemaLocks(session, out);
   for (const auto& [key, held] : session.advisory) {
     for (const std::size_t shared : {0U, 1U}) {
       if (held.session[shared] + held.transaction[shared] == 0) continue;
@@ -104,8 +76,6 @@ void ReportHeldLocks(SessionState& session, const Wait& wait, activity::Session*
                  out);
     }
   }
-  if (session.activity.holds_catalog_turn)
-    ReportLock(activity::Lock::CATALOG, 0, "", TableLockMode::kExclusive, /*waits=*/false, out);
 }
 
 void ReportWait(SessionState& session, const Wait& wait, activity::Session* out) {
@@ -200,7 +170,7 @@ void ReportSession(SessionState& session, bool with_query, activity::Session* ou
   const std::string_view query = utf8::Prefix(activity.query(), SessionActivity::kQueryBytesMax);
   if (with_query) out->set_query(std::string(WithoutPassword(query)));
   const Wait wait = CurrentWait(session);
-  ReportHeldLocks(session, wait, out);
+  ReportHeldLocks(session, out);
   ReportWait(session, wait, out);
   ReportTransactions(activity, out);
   ReportProgressOf(activity, out);

@@ -38,7 +38,6 @@ void ClearRelationPrivileges(catalog::Relation& relation) {
 /// Clears what no running statement depends on.
 void ClearRelationAnnotations(catalog::Relation& relation) {
   relation.clear_comment();
-  relation.clear_lockable();
   if (relation.kind() != "v") relation.clear_options();
   for (catalog::Column& column : *relation.mutable_columns()) {
     column.clear_comment();

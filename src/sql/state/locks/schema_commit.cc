@@ -110,7 +110,7 @@ Task<SqlStatus> SchemaLocks::WriteNextVersion(Work* work, CatalogPtr latest) {
   next->SetNextOid(next_oid);
   session_.catalog = next;
   COT_CO_TRY(work->BeginStatement());
-  co_return WriteCatalogVersion(session_.database, *next, *work);
+  co_return WriteCatalogVersion(*next, *work);
 }
 
 Task<SqlStatus> SchemaLocks::PrepareCommit(Work* work, bool may_lease) {

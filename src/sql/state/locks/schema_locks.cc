@@ -43,11 +43,6 @@ SchemaLocks::~SchemaLocks() {
   session_.schema_locks = nullptr;
 }
 
-bool SchemaLocks::enabled() {
-  if (!now_.enabled) now_.enabled = session_.database.host.has_feature(Feature::kSqlLocks);
-  return *now_.enabled;
-}
-
 const LockList& SchemaLocks::held() const { return owner_->held(); }
 bool SchemaLocks::holds_strong() const { return owner_->holds_strong(); }
 bool SchemaLocks::is_behind() const { return manager_.catalog_version() > base_->version(); }
@@ -83,7 +78,6 @@ bool SchemaLocks::IsContended(const LockRequest& lock) const {
 }
 
 bool SchemaLocks::TryTake(std::span<const LockRequest> locks) {
-  if (!enabled()) return true;
   for (const LockRequest& lock : locks) {
     if (!IsNeeded(lock)) continue;
     if (lock.is_strong() || !owner_->TryTakeWeak(lock)) return false;
@@ -94,7 +88,6 @@ bool SchemaLocks::TryTake(std::span<const LockRequest> locks) {
 
 Task<SqlResult<bool>> SchemaLocks::Take(LockList locks, bool waits) {
   using enum LockOwner::Waiting;
-  if (!enabled()) co_return true;
   const std::uint64_t waits_before = owner_->waits();
   LockList strong;
   std::set<LockRequest> listed;
@@ -252,7 +245,7 @@ void SchemaLocks::Adopt(Work* work, CatalogPtr shared) {
     return;
   const bool has_past = now_.used > 0 || session_.catalog_changed || now_.passed_snapshot ||
                         (work != nullptr && work->has_snapshots());
-  if (is_newer && has_past && enabled()) {
+  if (is_newer && has_past) {
     const std::shared_ptr<const CatalogChange> change = manager_.ChangeBetween(*base_, *shared);
     now_.lost = now_.lost || HasLostLock(work, *change);
     if (now_.lost) return;

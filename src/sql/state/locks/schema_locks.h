@@ -31,10 +31,6 @@ class SchemaLocks {
   SchemaLocks& operator=(const SchemaLocks&) = delete;
   ~SchemaLocks();
 
-  /// Whether the transaction began after format version 12 became active. If not, it takes none.
-  bool enabled();
-  /// The same, but false between transactions.
-  bool is_in_use() const { return now_.enabled.value_or(pinned > 0); }
   const LockList& held() const;
   bool holds_strong() const;
   /// LOCK TABLE has just taken a strong lock.
@@ -149,7 +145,6 @@ class SchemaLocks {
   };
   /// The counts are of locks, from the first on.
   struct OfTransaction {
-    std::optional<bool> enabled{};
     std::size_t used = 0;
     std::size_t used_before = 0;              ///< the client's statement
     std::size_t watched = 0;                  ///< the Work knows their storages

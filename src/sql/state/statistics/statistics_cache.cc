@@ -112,7 +112,7 @@ StatisticsCache::StatisticsCache(Database& database, std::function<void()> on_wa
 std::int64_t StatisticsCache::NowNs() const { return database_.world().WallNow().earliest_ns; }
 
 bool StatisticsCache::IsStored(const Table& table) const {
-  return !table.is_temporary() && database_.host.knows_statistics();
+  return !table.is_temporary() && database_.host.stores_statistics;
 }
 
 StatisticsCache::Entry* StatisticsCache::Find(std::uint32_t storage) {
@@ -124,8 +124,7 @@ StatisticsCache::Entry& StatisticsCache::EntryFor(Oid table, std::uint32_t stora
   Entry& entry = entries_[storage];
   if (entry.table != table) {
     entry = {.table = table};
-    // Before the cluster stores records, the first use after the upgrade looks for one.
-    if (database_.host.knows_statistics())
+    if (database_.host.stores_statistics)
       entry.reload_at = database_.world().Now() + kStatisticsReloadInterval;
   }
   return entry;
@@ -171,7 +170,7 @@ void StatisticsCache::Reload(Oid table, std::uint32_t storage) {
 }
 
 Task<void> StatisticsCache::Preload() {
-  if (preloads_ || !database_.host.knows_statistics() || database_.host.being_restored()) co_return;
+  if (preloads_ || !database_.host.stores_statistics || database_.host.being_restored()) co_return;
   preloads_ = true;
   const std::string end = PrefixEnd(StatisticsKey(0).substr(0, 2));
   std::string next = StatisticsKey(0);

@@ -15,8 +15,7 @@ struct TableChange {
 };
 
 /// Keeps new writers out of the tables whose rows the change reads, until the transaction ends, and
-/// waits for earlier writers. Before format version 12 it takes span locks instead of table locks,
-/// and waits up to 5 s. Errors: 55P03, 57014, 40P01, 40001.
+/// waits for earlier writers. Errors: 55P03, 57014, 40P01, 40001.
 runtime::Task<SqlStatus> KeepWritersOut(SessionState* session, Work* work, TableChange change);
 
 }  // namespace coterie::sql

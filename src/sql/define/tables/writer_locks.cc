@@ -1,11 +1,9 @@
-#include "sql/define/tables/span_lock.h"
+#include "sql/define/tables/writer_locks.h"
 
 #include <algorithm>
 #include <set>
 #include <utility>
 
-#include "resilience/backoff.h"
-#include "runtime/executor.h"
 #include "sql/catalog/inheritance.h"
 #include "sql/state/locks/catalog_change.h"
 #include "sql/state/locks/schema_locks.h"
@@ -13,9 +11,6 @@
 namespace coterie::sql {
 
 namespace {
-
-// One client may have both connections, so ALTER TABLE does not wait for ever.
-constexpr Duration kWritersPatience = 5s;
 
 /// Whether a new column has a value of its own in each row.
 bool FillsColumn(const TableChange& change) {
@@ -46,7 +41,10 @@ std::set<std::uint32_t> StoragesReadBy(const TableChange& change, const Catalog&
   return storages;
 }
 
-runtime::Task<SqlStatus> LockTablesReadBy(SessionState* session, Work* work, TableChange change) {
+}  // namespace
+
+runtime::Task<SqlStatus> KeepWritersOut(SessionState* session, Work* work, TableChange change) {
+  if (change.old.schema() == kTemporary) co_return SqlStatus();
   const std::set<std::uint32_t> storages = StoragesReadBy(change, *session->catalog);
   if (storages.empty()) co_return SqlStatus();
   const TableLockMode own = change.rebuilds ? TableLockMode::kAccessExclusive
@@ -63,35 +61,6 @@ runtime::Task<SqlStatus> LockTablesReadBy(SessionState* session, Work* work, Tab
         table->oid(), validates ? TableLockMode::kRowShare : TableLockMode::kShareRowExclusive));
   }
   co_return co_await session->schema_locks->UseUnchanged(work, std::move(locks));
-}
-
-}  // namespace
-
-runtime::Task<SqlStatus> KeepWritersOut(SessionState* session, Work* work, TableChange change) {
-  if (change.old.schema() == kTemporary) co_return SqlStatus();
-  if (session->schema_locks != nullptr && session->schema_locks->enabled())
-    co_return co_await LockTablesReadBy(session, work, change);
-  runtime::World& world = session->database.world();
-  const Instant until = world.Now() + kWritersPatience;
-  for (const std::uint32_t storage : StoragesReadBy(change, *session->catalog)) {
-    if (storage == 0 || work->HasBegun(storage)) continue;
-    work->WatchStorage(storage);
-    // A lock would move the snapshot.
-    if (work->isolation() == txn::Isolation::kSnapshot) continue;
-    const TablePtr table = session->catalog->TableOfStorage(storage);
-    const WaitScope shown(session->activity, {.event = WaitEvent::kTableLock,
-                                              .since = world.Now(),
-                                              .mode = TableLockMode::kShare,
-                                              .table = table == nullptr ? 0 : table->oid()});
-    for (resilience::Backoff backoff(resilience::kConflictRetry);;) {
-      COT_CO_ASSIGN(const bool alone, co_await work->LockStorage(storage, world.Now() >= until));
-      if (alone) break;
-      co_await runtime::Sleep(world.executor(), backoff.Next());
-      COT_CO_TRY(session->CheckRunning());
-    }
-  }
-  // At read committed it must see what the earlier writers have committed.
-  co_return work->BeginStatement();
 }
 
 }  // namespace coterie::sql
