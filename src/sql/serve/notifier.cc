@@ -127,8 +127,8 @@ Task<void> Notifier::Move(NodeId to) {
                                                    around_.world.Now() + kPatience);
     const std::vector<NodeId> others = around_.others();
     const bool gone = std::ranges::find(others, to) == others.end();
-    const bool older = !taken && taken.error().code == ErrorCode::kUnimplemented;
-    if (!taken && !gone && !older) {
+    const bool serves_no_sql = !taken && taken.error().code == ErrorCode::kUnimplemented;
+    if (!taken && !gone && !serves_no_sql) {
       co_await runtime::Sleep(around_.world.executor(), backoff.Next());
       continue;
     }

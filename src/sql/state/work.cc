@@ -64,11 +64,6 @@ SqlResult<node::OpenTransaction*> Work::Open() {
         database_.keyspace(),
         {.isolation = past ? txn::Isolation::kSerializable : isolation_, .as_of = as_of_},
         deadline);
-    // A serializable transaction does for all levels.
-    if (!begun && begun.error().code == ErrorCode::kUnimplemented) {
-      begun = database_.ranges().Begin(database_.keyspace(), {}, deadline);
-      isolation_ = txn::Isolation::kSerializable;
-    }
     if (!begun) return std::unexpected(ErrorOf(begun.error()));
     transaction_ = std::move(*begun);
     if (account_) transaction_->ChargeTo(*account_);
@@ -312,16 +307,7 @@ Task<SqlResult<Work::Held>> Work::Lock(std::vector<std::string> keys, txn::LockM
     const Awaiting awaiting(*this, WaitEvent::kShardLock);
     transaction->TrackRows(tracked);
     auto locked = co_await transaction->Lock({begin, end}, mode, if_locked);
-    if (!locked) {
-      const bool old = locked.error().code == ErrorCode::kUnimplemented;
-      if (!old || if_locked != txn::IfLocked::kWait)
-        co_return std::unexpected(ErrorOf(locked.error()));
-      // A serializable transaction, which does without.
-      for (auto key = begin; key != end; ++key) {
-        COT_CO_ASSIGN(out[*key], co_await Get(*key));
-      }
-      continue;
-    }
+    if (!locked) co_return std::unexpected(ErrorOf(locked.error()));
     locks_ +=
         static_cast<std::size_t>(std::ranges::count(*locked, false, &txn::LockedKey::unlocked));
     if (MustReadLeasedVersion()) COT_CO_TRY(co_await ReadLeasedVersion());
