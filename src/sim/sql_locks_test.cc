@@ -1,6 +1,5 @@
 // SQL sessions on three simulated servers wait for each other's locks. Each table has a shard. The
-// expected results of the stories are those of PostgreSQL 15, except that a deadlock without an
-// advisory lock has the SQLSTATE 40001.
+// expected results of the stories are those of PostgreSQL 15.
 #include <fmt/format.h>
 #include <gtest/gtest.h>
 
@@ -131,7 +130,7 @@ constexpr std::string_view kRowDeadlockStory = R"(
 a: BEGIN; SET deadlock_timeout = '100s'; SELECT FROM t WHERE id = 1 FOR SHARE
 b: BEGIN; INSERT INTO t VALUES (4); SAVEPOINT s; UPDATE t SET n = 1 WHERE id = 2
 a: UPDATE t SET n = n + 10 WHERE id = 2 RETURNING n => waits for b
-b: UPDATE t SET n = 1 WHERE id = 1 => 40001
+b: UPDATE t SET n = 1 WHERE id = 1 => 40P01
 a: => 10
 b: ROLLBACK TO s
 a: INSERT INTO t VALUES (4) => waits for b

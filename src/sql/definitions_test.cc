@@ -222,6 +222,39 @@ TEST(Definitions, OfInlineViewsAreShownWithTheirSchemas) {
             "'a'::public.citext);");
 }
 
+// Claim: PostgreSQL's errors for definitions that would have no effect, or another one.
+TEST(Definitions, AreRefusedAsInPostgres) {
+  Bed db;
+  ASSERT_EQ(db.Line("CREATE TABLE t (n int, s text); "
+                    "CREATE MATERIALIZED VIEW i WITH (inline) AS SELECT count(*) FROM t"),
+            "");
+  const std::pair<std::string_view, std::string_view> cases[] = {
+      {"CREATE INDEX ON t ((n + 1) COLLATE \"C\")", "42804"},
+      {"CREATE INDEX ON t ((n + 1) text_ops)", "42804"},
+      {"CREATE INDEX ON t (n array_ops)", "42804"},
+      {"CREATE INDEX ON t ((s::json) json_ops)", "42704"},
+      {"CREATE INDEX ON t (lower(s) COLLATE \"C\" varchar_pattern_ops)", ""},
+      {"COMMENT ON TABLE i IS 'x'", "42809"},
+      {"COMMENT ON VIEW i IS 'x'", "42809"},
+      {"COMMENT ON MATERIALIZED VIEW i IS 'x'", ""}};
+  for (const auto& [text, state] : cases) EXPECT_EQ(db.Ask(text).state, state) << text;
+}
+
+// Claim: a stored recursive query does not round its values to the type of its first term.
+TEST(OldDefinitions, DoNotRoundInRecursiveQueries) {
+  Bed db;
+  ASSERT_EQ(db.Line("CREATE DOMAIN whole AS numeric(3); CREATE VIEW v AS WITH RECURSIVE r(n) AS "
+                    "(SELECT 1::whole UNION ALL SELECT (n + 0.6)::whole FROM r WHERE n < 3) "
+                    "SELECT n FROM r"),
+            "");
+  testing::RewriteRelation(db, "v", [](catalog::Relation& view) {
+    view.set_query(
+        "WITH RECURSIVE r(n) AS (SELECT 1::whole UNION ALL SELECT n + 0.6 FROM r WHERE n < 3) "
+        "SELECT n FROM r");
+  });
+  EXPECT_EQ(db.Ask("TABLE v").state, "42804");
+}
+
 // Claim: a stored ROW() value gains the new fields of its type.
 TEST(Definitions, FollowNewFields) {
   Bed db;

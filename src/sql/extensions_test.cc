@@ -36,7 +36,8 @@ TEST(Extensions, YieldToUsersFunctions) {
     return db.Ask(fmt::format("CREATE FUNCTION {} RETURNS text RETURN 'own'", signature)).state;
   };
   ASSERT_EQ(create("digest(text, text)"), "");
-  ASSERT_EQ(db.Ask("CREATE EXTENSION pgcrypto; DROP FUNCTION IF EXISTS crypt, hmac").state, "");
+  ASSERT_EQ(db.Ask("CREATE EXTENSION pgcrypto").state, "");
+  EXPECT_EQ(db.Ask("DROP FUNCTION IF EXISTS crypt").state, "2BP01");
   ASSERT_EQ(create("crypt(varchar, varchar)"), "");
   db.SetVersion(12);
   ASSERT_EQ(create("gen_salt(text)"), "");

@@ -87,15 +87,25 @@ TEST_F(Routines, SpillLikeBuiltInOnes) {
   }
 }
 
-// Claim: what earlier releases accepted still works, although PostgreSQL refuses it.
-TEST_F(Routines, KeepWhatWasAllowed) {
-  Do("CREATE TABLE t (n int); CREATE TEMP TABLE own AS SELECT 1 AS a, 2 AS b;"
-     "CREATE FUNCTION put(n int = (SELECT 7)) RETURNS int STABLE ROWS 1 LANGUAGE sql "
-     "AS 'INSERT INTO t VALUES (n) RETURNING n';"
+// Claim: a function that is not volatile cannot write or lock rows, also with only one statement.
+TEST_F(Routines, StableOnesDoNotWrite) {
+  Do("CREATE TABLE t AS SELECT 1 AS n");
+  for (const std::string body : {"INSERT INTO t VALUES (2) RETURNING n", "TABLE t FOR UPDATE",
+                                 "WITH d AS (DELETE FROM t RETURNING n) TABLE d"}) {
+    Do("CREATE OR REPLACE FUNCTION f() RETURNS SETOF int STABLE LANGUAGE sql AS '" + body + "'");
+    EXPECT_EQ(db_.Ask("SELECT f()").state, "0A000") << body;
+    EXPECT_EQ(db_.Ask("SELECT * FROM f()").state, "0A000") << body;
+  }
+  EXPECT_EQ(db_.Line("TABLE t"), "1");
+}
+
+// Claim: a default may have a subquery, and a function may return the rows of a temporary table.
+TEST_F(Routines, TakeSubqueriesAndTemporaryRows) {
+  Do("CREATE TEMP TABLE own AS SELECT 1 AS a, 2 AS b;"
+     "CREATE FUNCTION same(n int = (SELECT 7)) RETURNS int STABLE ROWS 1 RETURN n;"
      "CREATE FUNCTION own_rows() RETURNS SETOF own LANGUAGE sql AS 'TABLE own';"
      "DROP FUNCTION IF EXISTS gen_random_uuid()");
-  EXPECT_EQ(db_.Line("SELECT put(), put(1) FROM generate_series(1, 2)"), "7,1;7,1");
-  EXPECT_EQ(db_.Line("SELECT sum(n) FROM t"), "16");
+  EXPECT_EQ(db_.Line("SELECT same(), same(1) FROM generate_series(1, 2)"), "7,1;7,1");
   EXPECT_EQ(db_.Line("SELECT b FROM own_rows()"), "2");
 }
 

@@ -4,7 +4,6 @@
 #include <tuple>
 #include <utility>
 
-#include "base/feature.h"
 #include "door/common/testing/fake_access.h"
 #include "sql/catalog/acl.h"
 #include "sql/mutants.h"
@@ -101,6 +100,23 @@ TEST(RowSecurity, KeepsIndexLookups) {
   }
   const std::string plan = db.Line("EXPLAIN TABLE note");
   EXPECT_TRUE(plan.contains("by_tenant")) << plan;
+}
+
+TEST(Privileges, ConnectIsNeededForTheSizeOfADatabase) {
+  SecuredBed db;
+  db.database().host.databases = [] { return std::vector<std::string>{"postgres"}; };
+  EXPECT_EQ(db.Ask("REVOKE CONNECT ON DATABASE postgres FROM PUBLIC").error, "");
+  EXPECT_EQ(db.StateAs("night", "SELECT pg_database_size('postgres')"), "42501");
+}
+
+TEST(Ownership, IsNeededToAnalyze) {
+  SecuredBed db;
+  const std::string analyzed = "SELECT count(*) FROM pg_stats WHERE tablename = 'note'";
+  EXPECT_EQ(db.StateAs("north", "ANALYZE note"), "");
+  EXPECT_EQ(db.Line(analyzed), "0");
+  db.Ask("ALTER TABLE note OWNER TO north");
+  EXPECT_EQ(db.StateAs("north", "ANALYZE note"), "");
+  EXPECT_EQ(db.Line(analyzed), "3");
 }
 
 // Neither an error's detail nor EXPLAIN ANALYZE tells of a hidden row.

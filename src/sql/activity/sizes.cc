@@ -81,8 +81,7 @@ Task<SqlResult<Datum>> DatabaseSize(Row arguments, Execution* x) {
     if (!wanted.is_text()) co_return Datum();
     co_return Refuse("3D000", fmt::format("database \"{}\" does not exist", name));
   }
-  // PostgreSQL raises an error, but earlier releases let every user call it.
-  if (!MaySeeSizeOf(session, name)) co_return Datum();
+  if (!MaySeeSizeOf(session, name)) co_return DenyPrivilege("database", name);
   co_return co_await SizeOfPrefixes(x, std::move(name), std::vector<std::string>(1));
 }
 

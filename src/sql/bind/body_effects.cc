@@ -28,11 +28,7 @@ BodyEffects EffectsOfOnlyStatement(const catalog::Function& function, const Cata
   const std::string& text =
       function.statements_size() == 1 ? function.statements(0).text() : function.body();
   if (IsPlpgsql(function) || text.size() > kInspectedBodyBytesMax) return {};
-  const auto mentions = [&](std::string_view word) { return MentionsWord(text, word); };
-  constexpr std::string_view kWords[] = {"insert", "update", "delete", "share"};
-  if (!mentions("redis") && !mentions("coterie") &&
-      (function.volatility() == "v" || std::ranges::none_of(kWords, mentions)))
-    return {};
+  if (!MentionsWord(text, "redis") && !MentionsWord(text, "coterie")) return {};
   const SqlResult<Parsed> parsed = Parse(text);
   if (!parsed || parsed->statement == nullptr) return {};
   BodyEffects out;
@@ -48,10 +44,6 @@ BodyEffects EffectsOfOnlyStatement(const catalog::Function& function, const Cata
                         (own != nullptr && own->writes &&
                          !catalog.HasFunctionNamed(LastWord(COT_NODES(call, funcname))));
     }
-    out.writes = out.writes || out.has_effects || kind == &pg_query__insert_stmt__descriptor ||
-                 kind == &pg_query__update_stmt__descriptor ||
-                 kind == &pg_query__delete_stmt__descriptor ||
-                 kind == &pg_query__locking_clause__descriptor;
   }
   return out;
 }

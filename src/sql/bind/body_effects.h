@@ -5,7 +5,6 @@
 namespace coterie::sql {
 
 struct BodyEffects {
-  bool writes = false;       ///< it changes or locks rows, or has effects
   bool has_effects = false;  ///< see Binder::has_effects
   bool calls_redis = false;
 };

@@ -394,12 +394,11 @@ SqlResult<ExprPtr> RoutineBinder::Call(Resolved resolved, bool inlines) {
                RoutineInliner(binder_).AsExpression(resolved.call, resolved.arguments));
     if (body != nullptr) return body;
   }
-  // Unlike in PostgreSQL, a function of one statement may write whatever it is declared as: earlier
-  // releases allowed that.
+  // Its effects must be neither skipped nor repeated, whatever it is declared as.
   const BodyEffects effects = EffectsOfOnlyStatement(*function, *binder_.session_.catalog);
   binder_.has_effects_ = binder_.has_effects_ || effects.has_effects;
   binder_.calls_redis_ = binder_.calls_redis_ || effects.calls_redis;
-  const bool is_volatile = function->volatility() == "v" || effects.writes;
+  const bool is_volatile = function->volatility() == "v" || effects.has_effects;
   if (is_volatile && function->volatility() != "v") {
     const auto writer = std::make_shared<catalog::Function>(*function);
     writer->set_volatility("v");

@@ -54,16 +54,14 @@ SqlStatus AddAfterItsInputs(std::string_view name, QueriesByName* left,
   return {};
 }
 
-/// The recursive term must fit the types that the first term has given the columns. `lenient`: any
-/// implicit cast will do, as in earlier releases, even one that rounds to a domain's precision.
+/// The recursive term must fit the types that the first term has given the columns.
 SqlStatus CheckRecursiveTypes(std::string_view name, const std::vector<Oid>& types,
-                              const std::vector<Column>& step, const CatalogNames& names,
-                              bool lenient) {
+                              const std::vector<Column>& step, const CatalogNames& names) {
   if (step.size() != types.size())
     return Refuse("42601", "each UNION query must have the same number of columns");
   for (std::size_t i = 0; i < types.size(); ++i) {
     const bool casts = CanCast(step[i].type, types[i], CastContext::kImplicit);
-    if (casts && (lenient || IsComposite(types[i]) || types[i] == type_oid::kRecordArray)) continue;
+    if (casts && (IsComposite(types[i]) || types[i] == type_oid::kRecordArray)) continue;
     COT_ASSIGN(const Oid overall,
                CommonType(std::vector<Oid>{types[i], step[i].type}, "UNION", &names));
     if (overall == types[i]) continue;
@@ -337,7 +335,7 @@ SqlResult<SharedName> Binder::BindRecursive(const PgQuery__CommonTableExpr& quer
                   "ORDER BY, LIMIT and FOR UPDATE in a recursive query are not implemented",
                   query.location);
   }
-  COT_TRY(CheckRecursiveTypes(out.name, types, next.columns, *context_->names, IsStoredText()));
+  COT_TRY(CheckRecursiveTypes(out.name, types, next.columns, *context_->names));
   for (const Oid type : types) {
     if (!select.all) COT_TRY(EqualityOf(0, type));
   }

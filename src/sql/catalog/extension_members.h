@@ -33,9 +33,8 @@ const catalog::Extension* InstalledExtensionOf(const Catalog& catalog, Oid membe
 /// path, such as "OPERATOR(public.=)".
 std::string EqualityOperatorOf(const Catalog& catalog, Oid type);
 
-/// Earlier releases let users install pgcrypto, which then had only gen_random_uuid, beside
-/// functions of their own such as digest(). Those keep their meaning, and can still be created and
-/// dropped.
+/// A database or a dump may have pgcrypto beside users' functions of the same names, such as
+/// digest(). Those keep their meaning, and can be created and dropped.
 bool YieldsToUsers(const catalog::Function& function);
 
 }  // namespace coterie::sql

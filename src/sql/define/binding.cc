@@ -39,7 +39,7 @@ SqlStatus CheckIndexEntry(const Definer& definer, const Table& table,
   for (const ExprPtr& part : entry.parts) {
     if (!IsImmutable(*part))
       return Refuse("42P17", "functions in index expression must be marked IMMUTABLE");
-    // Earlier releases accept a value computed from the row of a plain table, such as t::text.
+    // A value that is computed from the row of a plain table is supported, such as f(t).
     if (HasWholeRow(*part) &&
         (IsRowType(part->type) || table.is_partitioned() || table.is_partition()))
       return Refuse("0A000", "a whole row in an index is not supported");

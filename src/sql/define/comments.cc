@@ -114,8 +114,7 @@ SqlStatus Definer::CommentOnRelation(const PgQuery__CommentStmt& s) {
   const TablePtr table = LookUpTable(names(), name);
   if (table == nullptr || table->oid() < kFirstUserOid)
     return Refuse("42P01", fmt::format("relation \"{}\" does not exist", name.back()));
-  // Earlier releases took comments on an inline view as a table or a view.
-  if (!what->kinds.contains(table->kind()) && !table->is_inline_view())
+  if (!what->kinds.contains(table->kind()))
     return Refuse("42809", fmt::format("\"{}\" is not a {}", table->name(), what->word));
   Relation changed = table->stored;
   if (constraint) {

@@ -271,7 +271,7 @@ SqlStatus Definer::DropExtension(std::string_view name, bool missing_ok) {
   COT_TRY(found);
   if (found->oid() == kPlpgsqlExtension) {
     if (!missing_ok) return Refuse("0A000", "DROP EXTENSION plpgsql is not supported");
-    // Old dumps with --clean begin with this, and it succeeded while there was no such extension.
+    // Dumps of PostgreSQL 10 with --clean begin with this.
     session_.Notice("NOTICE",
                     {.state = "00000", .message = "extension \"plpgsql\" is built in, skipping"});
     return {};

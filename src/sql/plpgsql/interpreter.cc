@@ -9,7 +9,6 @@
 #include <utility>
 
 #include "sql/plpgsql/conditions.h"
-#include "sql/state/lock_wait.h"
 #include "sql/state/work.h"
 #include "sql/types/arrays.h"
 #include "sql/types/names.h"
@@ -28,16 +27,13 @@ const std::shared_ptr<SessionCache>& SharedCacheOf(SessionState& session) {
 /// After the other errors the transaction cannot go on, or the client wants it to stop.
 bool IsCatchable(const SessionState& session, const SqlError& error) {
   if (session.cancelled || session.told.end) return false;
-  return error.is_raised() || IsDeadlock(error) ||
-         (!error.state.starts_with("4000") && !error.state.starts_with("57P") &&
-          error.state != Work::kOldCatalog);
+  return error.is_raised() || (!error.state.starts_with("4000") &&
+                               !error.state.starts_with("57P") && error.state != Work::kOldCatalog);
 }
 
 const op::Guard::Handler* HandlerOf(const op::Guard& guard, const SqlError& error) {
-  const auto found = std::ranges::find_if(guard.handlers, [&](const auto& handler) {
-    return Catches(handler.states, error.state) ||
-           (IsDeadlock(error) && Catches(handler.states, "40P01"));
-  });
+  const auto found = std::ranges::find_if(
+      guard.handlers, [&](const auto& handler) { return Catches(handler.states, error.state); });
   return found == guard.handlers.end() ? nullptr : &*found;
 }
 

@@ -156,13 +156,11 @@ Task<SqlResult<CommandAnswer>> RunVacuum(SqlSession* session, StatementPtr state
   COT_CO_ASSIGN(std::vector<AnalysisRequest> requests, VacuumedTables(state, *statement, analyze));
   for (AnalysisRequest& request : requests) {
     const Table& table = *request.table;
-    // PostgreSQL allows only the owner. Earlier releases allowed readers, and that stays.
-    if (!CheckOwner(state, table) && !CurrentActor(state)->Owns(kDatabaseOwnerRole) &&
-        !HasAnyPrivilege(state, table, privilege::kSelect)) {
+    if (!CheckOwner(state, table) && !CurrentActor(state)->Owns(kDatabaseOwnerRole)) {
       state.Notice("WARNING", {.state = "01000",
                                .message = fmt::format(
-                                   "skipping \"{}\": only its owner and its readers can analyze it",
-                                   table.name())});
+                                   "skipping \"{}\" --- only table or database owner can {} it",
+                                   table.name(), s.is_vacuumcmd != 0 ? "vacuum" : "analyze")});
       continue;
     }
     for (const catalog::Index& index : table.stored.indexes()) {

@@ -71,7 +71,7 @@ SqlStatus CheckMayMarkTemplate(const SessionState& session, std::string_view nam
 SqlResult<std::string> ChooseTemplate(const SessionState& session, std::string name) {
   if (name.empty()) name = "template1";
   const bool is_marked = IsTemplateDatabase(session, name);
-  // Earlier releases ignore a database that merely has one of these names.
+  // Anyone who may create databases can take these names, so the name alone makes no template.
   if (name == "template0" || (name == "template1" && !is_marked)) return "";
   COT_TRY(CheckDatabaseExists(session, name));
   if (is_marked || CheckOwnsDatabase(session, name)) return name;

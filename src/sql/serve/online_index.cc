@@ -18,6 +18,7 @@
 #include "sql/run/table_writer.h"
 #include "sql/scoped_assign.h"
 #include "sql/serve/schema_change.h"
+#include "sql/state/lock_wait.h"
 #include "sql/state/rights.h"
 #include "sql/state/vector_indexes.h"
 
@@ -128,7 +129,7 @@ Task<SqlStatus> Fill(SqlSession* session, Build* build) {
   for (resilience::Backoff backoff(resilience::kConflictRetry); !build->done;) {
     const SqlStatus some = co_await FillSome(session, build);
     if (session->work() != nullptr) session->Abandon();
-    if (!some && some.error().state != "40001") co_return some;
+    if (!some && !IsRetryableConflict(some.error())) co_return some;
     if (some) {
       backoff.Reset();
       co_await build->job->Pace(build->step_rows);
@@ -184,7 +185,7 @@ Task<SqlStatus> End(SqlSession* session, const Build* build, bool good) {
     SchemaChange change{
         .run = [build, good](Definer* definer) { return EndIndexBuild(definer, build, good); }};
     const SqlStatus done = co_await CommitBuildStep(session, std::move(change));
-    if (done || done.error().state != "40001" || state.database.world().Now() > until)
+    if (done || !IsRetryableConflict(done.error()) || state.database.world().Now() > until)
       co_return done;
     session->Abandon();
     co_await runtime::Sleep(state.database.world().executor(), backoff.Next());
@@ -216,7 +217,7 @@ Task<SqlStatus> BuildIndexOnline(SqlSession* session, const Statement* statement
   const SqlStatus ended = co_await std::move(ending);
   if (done) done = ended;
   // It is not to be run again as if nothing of it had happened.
-  if (!done && done.error().state == "40001") done.error().state = "55000";
+  if (!done && IsRetryableConflict(done.error())) done.error().state = "55000";
   co_return done;
 }
 

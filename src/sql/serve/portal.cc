@@ -15,6 +15,7 @@
 #include "sql/serve/commands.h"
 #include "sql/serve/cursors.h"
 #include "sql/state/advisory_locks.h"
+#include "sql/state/lock_wait.h"
 #include "sql/state/past_reads.h"
 #include "sql/state/rights.h"
 #include "sql/system/sequence_functions.h"
@@ -423,7 +424,7 @@ Task<SqlStatus> StatementPortal::RunAlone() {
           co_await conditional_keys_.Explain(&session_.state(), std::move(done.error()));
       done = std::unexpected(std::move(error));
     }
-    if (done || !done.error().Is("40001") || session_.has_committed() ||
+    if (done || !IsRetryableConflict(done.error()) || session_.has_committed() ||
         (world.Now() > until && (contended_ || !statement_->has_plan())))
       co_return done;
     // With a new snapshot the statement could miss the row without an error.

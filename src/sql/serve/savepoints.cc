@@ -9,6 +9,7 @@
 #include "sql/mutants.h"
 #include "sql/serve/sql_session.h"
 #include "sql/state/advisory_locks.h"
+#include "sql/state/lock_wait.h"
 
 namespace coterie::sql {
 
@@ -147,7 +148,7 @@ Task<SqlStatus> SqlSession::EndNestedTransaction(bool commits, bool chains) {
   SqlStatus done;
   if (commits) {
     done = co_await Commit();
-    has_committed_ = has_committed_ || done || !done.error().Is("40001");
+    has_committed_ = has_committed_ || done || !IsRetryableConflict(done.error());
   } else {
     Abandon();
     co_await LetGoOfLocks();

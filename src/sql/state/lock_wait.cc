@@ -11,10 +11,6 @@
 
 namespace coterie::sql {
 
-namespace {
-constexpr std::string_view kDeadlockMessage = "deadlock detected";
-}  // namespace
-
 Duration TimeoutSetting(const SessionState& session, std::string_view name) {
   const std::int64_t ms = Milliseconds(session.settings.Get(name)).value_or(0);
   return std::chrono::milliseconds(std::clamp<std::int64_t>(ms, 0, INT32_MAX));
@@ -26,13 +22,11 @@ std::unexpected<SqlError> LockTimedOut() {
 
 SqlError ReportDeadlock(SessionState& session, std::string detail) {
   session.database.usage().Add(DatabaseCounter::kDeadlocks);
-  return {.state = detail.contains(kAdvisoryLockInDetail) ? "40P01" : "40001",
-          .message = std::string(kDeadlockMessage),
-          .detail = std::move(detail)};
+  return {.state = "40P01", .message = "deadlock detected", .detail = std::move(detail)};
 }
 
-bool IsDeadlock(const SqlError& error) {
-  return error.Is("40P01") || (error.Is("40001") && error.message == kDeadlockMessage);
+bool IsRetryableConflict(const SqlError& error) {
+  return error.Is("40001") || (error.Is("40P01") && !error.detail.contains(kAdvisoryLockInDetail));
 }
 
 SqlResult<bool> CheckForDeadlock(SessionState& session) {

@@ -38,11 +38,11 @@ Duration TimeoutSetting(const SessionState& session, std::string_view name);
 std::unexpected<SqlError> LockTimedOut();
 /// How the detail of a deadlock names such a wait.
 inline constexpr std::string_view kAdvisoryLockInDetail = "an advisory lock";
-/// Counts a deadlock, and returns its error. That is 40P01 only for a cycle with an advisory lock,
-/// because applications of earlier releases retry the other deadlocks on 40001.
+/// Counts a deadlock, and returns its error, 40P01.
 SqlError ReportDeadlock(SessionState& session, std::string detail);
-/// Whether it is such an error, which unlike any other 40001 leaves the transaction usable.
-bool IsDeadlock(const SqlError& error);
+/// Whether a new transaction may succeed instead. An advisory lock of the session would cause the
+/// same deadlock again.
+bool IsRetryableConflict(const SqlError& error);
 /// To be called regularly while the session waits for a lock. True: it is to pass the earlier
 /// waiters. Error: that of ReportDeadlock.
 SqlResult<bool> CheckForDeadlock(SessionState& session);

@@ -277,7 +277,7 @@ def hot_rows_are_changed(demo):
                         cursor.execute("UPDATE hot SET n = n + 1 WHERE id = %s", (row,))
                     connection.commit()
                     counts["committed"] += 1
-                except psycopg2.errors.SerializationFailure:
+                except (psycopg2.errors.SerializationFailure, psycopg2.errors.DeadlockDetected):
                     connection.rollback()
                     counts["sent back"] += 1
         connection.close()

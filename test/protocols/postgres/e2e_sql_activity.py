@@ -89,7 +89,7 @@ def waits_name_their_blockers(demo):
         waiting = pool.submit(ask, holder, "INSERT INTO account VALUES (2, 0)")
         wait_for_event(observer, holder, "transactionid")
         outcomes = [ask(waiter, "DELETE FROM account WHERE id = 1"), waiting.result()]
-        claim(outcomes.count("40001") == 1, "a deadlock aborts one of them", outcomes)
+        claim(outcomes.count("40P01") == 1, "a deadlock aborts one of them", outcomes)
         for one in (holder, waiter):
             expect(one, "ROLLBACK")
         expect(observer, ("SELECT count(*) FROM pg_locks WHERE pid <> pg_backend_pid()", [(0,)]),

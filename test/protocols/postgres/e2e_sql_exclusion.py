@@ -28,7 +28,7 @@ def racing_writers_never_overlap(demo):
                 text = f"INSERT INTO booking VALUES ({row[0]}, {row[1]}, {row[2]}, {minutes(row[1], row[2])})"
                 level = draw.choice((*LEVELS, None))
                 outcome = ask(connection, f"BEGIN ISOLATION LEVEL {level}; SELECT count(*) FROM other; {text}; COMMIT" if level else text)
-                allowed = ([], "23P01", "40001") if level == "SERIALIZABLE" else ([], "23P01")
+                allowed = ([], "23P01", "40001", "40P01") if level == "SERIALIZABLE" else ([], "23P01")
                 claim(outcome in allowed, f"an insert at {level} commits or is refused", outcome)
                 if outcome == []:
                     committed.append(row)

@@ -78,7 +78,7 @@ def churn(demo, seed):
             )
             steps = (f"BEGIN ISOLATION LEVEL {draw.choice(LEVELS)}; SELECT FROM parent", change, "COMMIT")
             failed = next((answer for answer in (ask(connection, step) for step in steps) if isinstance(answer, str)), None)
-            claim(failed in (None, "23503", "23505", "40001"), "it is committed, or refused for a reason", change, failed)
+            claim(failed in (None, "23503", "23505", "40001", "40P01"), "it is committed, or refused for a reason", change, failed)
             commits += failed is None
             ask(connection, "ROLLBACK")
             orphans = ask(connection, ORPHANS)

@@ -163,7 +163,7 @@ def each_record_is_consumed_once(demo):
                     done = ask(own, f"""BEGIN ISOLATION LEVEL {level};
                                         INSERT INTO taken SELECT value::int FROM coterie.consume('input', 'billing', max => 17);
                                         {'COMMIT' if turn % 3 else 'ROLLBACK'}""")
-                    claim(done in ([], "40001"), "a consumer fails only by a conflict", done)
+                    claim(done in ([], "40001", "40P01"), "a consumer fails only by a conflict", done)
                     expect(own, "ROLLBACK")
 
         with ThreadPoolExecutor() as pool:

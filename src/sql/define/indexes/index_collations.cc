@@ -116,7 +116,7 @@ SqlResult<const Node*> ReadPartCollation(Definer& definer, Nodes clause, const N
 SqlStatus CollatePart(const Definer& definer, const Expr& value, bool ordered,
                       catalog::IndexPart* part) {
   if (part->names_collation() && !IsCollatable(value.type)) {
-    // Earlier releases accept these on any expression, and let the column's type change.
+    // A stored index may have one of these on any expression, where it has no effect.
     if (!IsLegacyCollation(part->collation())) return RefusePartCollation(definer, value.type);
     part->clear_names_collation();
   }

@@ -69,10 +69,7 @@ class IndexPartReader {
     COT_ASSIGN(const Node* const expression,
                ReadPartCollation(definer_, COT_NODES(&element, collation), element.expr, &part));
     COT_ASSIGN(const Oid type, ReadValue(element, expression, &part));
-    // Earlier releases accept a COLLATE behind any expression.
-    const bool is_checked =
-        element.expr != expression || (element.n_collation > 0 && part.column() != 0);
-    if (is_checked && !IsCollatable(type)) return RefusePartCollation(definer_, type);
+    if (part.names_collation() && !IsCollatable(type)) return RefusePartCollation(definer_, type);
     COT_TRY(IsInverted(index_) ? ReadClass(element, type, &part)
                                : ReadBtreeClass(element, type, &part));
     COT_TRY(ReadClassOptions(COT_NODES(&element, opclassopts), &part));
@@ -118,6 +115,12 @@ class IndexPartReader {
     return LookUpOperatorClass(definer_.names(), method_.oid, DottedNameOf(name));
   }
 
+  std::unexpected<SqlError> RefuseUnknownClass(Nodes name) const {
+    return Refuse("42704",
+                  fmt::format("operator class \"{}\" does not exist for access method \"{}\"",
+                              LastWord(name), method_.name));
+  }
+
   SqlStatus ReadClass(const PgQuery__IndexElem& element, Oid type, catalog::IndexPart* part) const {
     COT_TRY(CheckQualifier(definer_.names(), DottedNameOf(COT_NODES(&element, opclass))));
     const Nodes name = COT_NODES(&element, opclass);
@@ -125,30 +128,25 @@ class IndexPartReader {
     if (name.empty()) {
       COT_ASSIGN(found, FindDefaultClass(definer_, method_, type));
     }
-    if (found == nullptr) {
-      return Refuse("42704",
-                    fmt::format("operator class \"{}\" does not exist for access method \"{}\"",
-                                LastWord(name), method_.name));
-    }
+    if (found == nullptr) return RefuseUnknownClass(name);
     COT_TRY(CheckClassAccepts(definer_, *found, type));
     part->set_operator_class(found->oid);
     part->set_both_word_rules(found->keys == &kTrigramKeys);
     return {};
   }
 
-  /// Earlier releases accept some classes that PostgreSQL rejects. Those are not recorded.
   SqlStatus ReadBtreeClass(const PgQuery__IndexElem& element, Oid type,
                            catalog::IndexPart* part) const {
     const Nodes name = COT_NODES(&element, opclass);
-    const OperatorClass* const named = name.empty() ? nullptr : LookUp(name);
-    if (named != nullptr && AcceptsType(*named, RepresentationOf(type))) {
+    if (!name.empty()) {
+      const OperatorClass* const named = LookUp(name);
+      if (named == nullptr) return RefuseUnknownClass(name);
+      COT_TRY(CheckClassAccepts(definer_, *named, type));
       if (named != DefaultOperatorClass(method_.oid, RepresentationOf(type)))
         part->set_operator_class(named->oid);
       part->set_key_type(KeyTypeForClass(*named, type));
       if (named->name == "record_image_ops")
         return Refuse("0A000", "operator class \"record_image_ops\" is not supported");
-    } else if (SqlStatus known = CheckOperatorClass(name, part->column() == 0 ? 0 : type); !known) {
-      return named != nullptr ? CheckClassAccepts(definer_, *named, type) : known;
     }
     if (part->column() == 0) return {};
     return definer_.CheckOrdered(

@@ -89,16 +89,6 @@ SqlStatus CommentOnRoutine(Definer& definer, const Node& statement) {
   return definer.Store(std::move(routine));
 }
 
-/// DROP FUNCTION IF EXISTS digest succeeded in earlier releases beside pgcrypto.
-bool NamesOnlyYieldingMembers(const Definer& definer, const Node& object,
-                              const SqlResult<FunctionPtr>& found) {
-  if (found) return YieldsToUsers(**found);
-  if (!found.error().Is("42725")) return false;
-  const std::string_view name = LastWord(COT_NODES(object.object_with_args, objname));
-  return std::ranges::all_of(definer.current().FunctionsNamed(name),
-                             [](const FunctionPtr& one) { return YieldsToUsers(*one); });
-}
-
 SqlStatus DropRoutines(Definer& definer, const Node& statement) {
   const PgQuery__DropStmt& s = *statement.drop_stmt;
   definer.SetTag(fmt::format("DROP {}", KeywordOfRoutine(s.remove_type)));
@@ -106,7 +96,6 @@ SqlStatus DropRoutines(Definer& definer, const Node& statement) {
   for (const Node* object : COT_NODES(&s, objects)) {
     const SqlResult<FunctionPtr> found = FindRoutine(definer, *object, s.remove_type);
     const std::string_view state = found ? "" : found.error().state;
-    if (s.missing_ok && NamesOnlyYieldingMembers(definer, *object, found)) continue;
     // A built-in function of that name (0A000) is none that could be dropped.
     if (s.missing_ok &&
         (state == "42883" || state == "42704" || state == "3F000" || state == "0A000")) {

@@ -92,8 +92,6 @@ class Connection:
             elif kind == b"E":
                 fields = {part[:1]: part[1:].decode(errors="replace") for part in body.split(b"\0")}
                 self.outcome.error, self.outcome.message = fields[b"C"], f"{fields[b'M']} {fields.get(b'D', '')}".strip()
-                if fields[b"C"] == "40001" and "deadlock detected" in fields[b"M"]:  # Coterie's code for most deadlocks
-                    self.outcome.error = "40P01"
             elif kind == b"K":
                 self.pid = str(int.from_bytes(body[:4]))
             elif kind == b"Z":
