@@ -40,7 +40,7 @@ void AddManyTables(Bed& db, int count) {
     catalog->NoteChange(table.oid());
     ASSERT_TRUE(work.Put(EntryKey(table.oid()), catalog->Put(table)));
   }
-  ASSERT_TRUE(WriteCatalogVersion(db.database(), *catalog, work));
+  ASSERT_TRUE(WriteCatalogVersion(*catalog, work));
   ASSERT_TRUE(db.sim().BlockOn(work.Commit()));
   db.database().NoteCatalog(catalog);
 }

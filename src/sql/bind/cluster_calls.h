@@ -24,8 +24,7 @@ class ClusterCallBinder {
  public:
   explicit ClusterCallBinder(Binder& binder) : binder_(binder) {}
 
-  /// Null: the call means something else, and `written` is unchanged. Errors: 42883; 0A000, a
-  /// definition is being stored before format version 12.
+  /// Null: the call means something else, and `written` is unchanged. Error: 42883.
   SqlResult<ExprPtr> Bind(RoutineBinder::Written* written);
   /// `FROM coterie.f` for a set-returning function that needs no arguments. Null: the name means
   /// something else.

@@ -8,8 +8,7 @@
 namespace coterie::sql {
 
 // An index that is built while others write: they put their rows into it, and nobody reads by it,
-// nor counts on it, before it has all. Its predicate says so, by a condition that always holds, and
-// so nodes of older versions do the same.
+// nor counts on it, before it has all. Its predicate says so, by a condition that always holds.
 
 bool IsBuilding(const catalog::Index& index);
 void BeginBuilding(catalog::Index* index);

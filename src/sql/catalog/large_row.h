@@ -13,7 +13,7 @@
 
 namespace coterie::sql {
 
-/// From format version 10 on, a larger row is stored in chunks, and its key holds a LargeRow.
+/// A larger row is stored in chunks, and its key holds a LargeRow.
 inline constexpr std::size_t kInlineRowBytesMax = 1U << 20;
 inline constexpr std::size_t kRowBytesMax = 128u << 20;
 inline constexpr std::size_t kChunkBytes = 256U << 10;

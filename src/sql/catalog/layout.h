@@ -16,12 +16,11 @@ namespace coterie::sql {
 
 /// Of the catalog: catalog::Version.
 std::string VersionKey();
-/// Holds nothing. Schema changes lock it; from version 12 on, only beside placed tables, and
-/// shared.
+/// Holds nothing. Schema changes share its lock, beside placed tables.
 std::string TurnKey();
 /// Of what the catalog says of an object: catalog::Entry. Behind kLayout "c" are all of them.
 std::string EntryKey(Oid oid);
-/// Of the entries that a version of the catalog changed: catalog::Changes. From version 11 on. The
+/// Of the entries that a version of the catalog changed: catalog::Changes. The
 /// keys form a ring, so the record may be that of another version.
 std::string ChangesKey(std::uint64_t version);
 inline constexpr std::uint64_t kChangesKept = 4096;
@@ -36,7 +35,7 @@ std::string StoragesKey();
 /// Of a storage that no object of the catalog has any more, or none has yet: what is in it can go,
 /// unless the transaction that began it may still be under way.
 std::string GarbageKey(std::uint32_t storage);
-/// Of the statistics of the table that has a storage: catalog::Statistics. From version 11 on.
+/// Of the statistics of the table that has a storage: catalog::Statistics.
 std::string StatisticsKey(std::uint32_t storage);
 /// The inverse.
 std::uint32_t StorageOfStatistics(std::string_view key);
@@ -49,9 +48,9 @@ std::string EncodeGarbage(Garbage garbage);
 SqlResult<Garbage> DecodeGarbage(std::string_view bytes);
 /// What the key of a transaction begins with that PREPARE TRANSACTION has named so.
 std::string PreparedKey(std::string_view gid);
-/// Of a replication slot: catalog::ReplicationSlot. From version 12 on.
+/// Of a replication slot: catalog::ReplicationSlot.
 std::string SlotKey(std::string_view name);
-/// Of a catalog::LogicalMessage, which only feeds read. From version 12 on.
+/// Of a catalog::LogicalMessage, which only feeds read.
 std::string MessageKey(std::string_view unique);
 /// What the keys of a table's rows, or of an index's entries, begin with.
 std::string StorageKey(std::uint32_t storage);

@@ -10,7 +10,7 @@
 #include "sql/types/vectors/partitioning.h"
 #include "sql/types/vectors/vector_math.h"
 
-// The keys of an hnsw or ivfflat index, from version 12 on (types/vectors/README.md). An entry's id
+// The keys of an hnsw or ivfflat index (types/vectors/README.md). An entry's id
 // is its row's key and a hash of its code. Every value begins with kLayout.
 namespace coterie::sql {
 

@@ -5,8 +5,7 @@
 #include "sql/state/actor.h"
 
 // CREATE, ALTER and DROP ROLE, and GRANT of roles. A role with a password, a connection limit,
-// LOGIN or SUPERUSER is a user of the cluster. Errors: 42501, 42704, 42710, 0LP01; 0A000 for what
-// needs format version 11.
+// LOGIN or SUPERUSER is a user of the cluster. Errors: 42501, 42704, 42710, 0LP01.
 
 namespace coterie::sql {
 

@@ -4,7 +4,7 @@
 #include "sql/state/actor.h"
 
 // The statements that change what state/stored_settings.h keeps. Errors: 42501, 42704, 3D000, those
-// of SET; 0A000 before format version 11.
+// of SET.
 
 namespace coterie::sql {
 

@@ -331,19 +331,6 @@ def with_crashes():
         a_view_counts_each_record_once_through_crashes(demo)
 
 
-def definitions_wait_for_version_12():
-    with SqlCluster(nodes=1, environment={"COTERIE_HOLD_VERSION": "11"}) as demo:
-        create(demo, "early")
-        sql = Sql(demo)
-        sql.gives("SELECT count(*) FROM coterie.topic('early')", [(0,)])
-        sql.fails("CREATE VIEW v AS SELECT FROM coterie.topic('early')", "0A000", "upgraded")
-        done = demo.coterie("view", "create", "v", "--from", "early", "--as", "SELECT count(*) FROM early")
-        claim(done.code != 0 and "upgraded" in done.err, "an older node could not maintain the view", done)
-        for call in ("publish('early', 'x')", "consume('early', 'g')", "consumed('early', 'g', 0, 0)", "seek('early', 'g')",
-                     "ack('early', '0-0-1')", "append_event('eventstore', 's', 't', '{}')", "invalidate('redis', 'k')", "redeliver()"):
-            sql.fails(f"SELECT * FROM coterie.{call}", "0A000", "format version 12")
-
-
 def a_large_topic_streams():
     with small_node() as demo:
         create(demo, "large", partitions=2)
@@ -379,4 +366,4 @@ def a_compressed_batch_counts_in_the_budget():
 
 
 if __name__ == "__main__":
-    main(on_three_nodes, with_crashes, definitions_wait_for_version_12, a_large_topic_streams, a_compressed_batch_counts_in_the_budget)
+    main(on_three_nodes, with_crashes, a_large_topic_streams, a_compressed_batch_counts_in_the_budget)

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Deletes by range meet operations: backups, `recover`, a dead coordinator, a lagging replica, a full disk, and format version 10."""
+"""Deletes by range meet operations: backups, `recover`, a dead coordinator, a lagging replica, and a full disk."""
 
 import contextlib
 import re
@@ -9,13 +9,11 @@ from pathlib import Path
 
 import psycopg2
 
-from compatibility import e2e_golden as golden
 from demo_cluster import DemoCluster, claim, does, fill_disks, main, skip, small_disks, wait_for
 from golden.loopback import isolate
 from protocols.postgres.e2e_sql_integrity import ask
 from protocols.postgres.e2e_sql_range_deletes import COUNTS, STREAM, changes, fill, serve
 from protocols.postgres.e2e_sql_sessions import expect, session
-from protocols.postgres.sql_peer import connect
 
 ROWS = 12_000
 
@@ -115,20 +113,7 @@ def a_full_disk_still_deletes():
                 expect(one, (COUNTS, [(0, 0)]))
 
 
-def version_10_deletes_row_by_row():
-    with golden.unpacked(golden.HERE / "golden/v10-additions.tar.xz") as home, golden.nodes(home / "demo", "n2", "n3"):
-        wait_for("SQL is served", lambda: golden.checks.sql("CREATE TABLE IF NOT EXISTS padding (words text)", user="") == "")
-        with contextlib.closing(connect("127.0.0.3")) as one:
-            fill(one, 2 * ROWS)
-            changes(one, "UPDATE item SET note = 'changed' WHERE mod(id, 4) > 0", 3 * ROWS // 2)
-            written = metric_at("127.0.0.3", "engine_written_records")
-            changes(one, "DELETE FROM item", 2 * ROWS)
-            expect(one, (COUNTS, [(0, 0)]))
-        wait_for("each row has its own records", lambda: metric_at("127.0.0.3", "engine_written_records") > written + 4 * ROWS)
-        claim(golden.active_version(3) == 10, "the cluster is still at version 10")
-
-
 if __name__ == "__main__":
     isolate()
     main(backups_and_recover_go_by_the_outcome, a_dead_coordinator_deletes_nothing, a_snapshot_carries_span_intents,
-         a_full_disk_still_deletes, version_10_deletes_row_by_row)
+         a_full_disk_still_deletes)

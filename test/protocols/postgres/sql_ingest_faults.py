@@ -1,6 +1,5 @@
 #!/usr/bin/env python3
-"""Bulk loads by sorted blocks while nodes are killed, a replica lags, a disk is full, and the cluster is at version 10;
-and drawn loads against a model."""
+"""Bulk loads by sorted blocks while nodes are killed, a replica lags or a disk is full, and drawn loads against a model."""
 
 import contextlib
 import io
@@ -14,7 +13,6 @@ from pathlib import Path
 
 import psycopg2
 
-from compatibility import e2e_golden
 from demo_cluster import claim, does, fill_disks, main, skip, small_disks, wait_for
 from golden.loopback import isolate
 from protocols.postgres.e2e_sql import SqlCluster
@@ -260,29 +258,7 @@ def drawn_loads_agree_with_a_model():
                     client.expect("SELECT count(*) FROM t WHERE code % 7 = 3", [(sum(code % 7 == 3 for _, code in coded),)])
 
 
-class StoredCluster(SqlCluster):
-    def __init__(self):
-        self.nodes = {f"n{number}": {"address": f"127.0.0.{number}"} for number in (1, 2, 3)}
-
-
-def version_10_sends_no_blocks():
-    """The stored cluster stays at its version while n1, which may still be an older program, is down."""
-    demo = StoredCluster()
-    with e2e_golden.unpacked(e2e_golden.HERE / "golden/v10-additions.tar.xz") as home, e2e_golden.nodes(home / "demo", "n2", "n3"):
-        client = connect(demo, "n3")
-        wait_for("SQL is served", lambda: client(f"CREATE TABLE IF NOT EXISTS t {COLUMNS}") == "CREATE TABLE")
-        claim(copy(client, "t", lines(range(ROWS))) is None, "COPY")
-        client.expect("CREATE INDEX ON t (code)", "CREATE INDEX")
-        claim(contents(demo, "t", "n3") == WHOLE and e2e_golden.active_version(3) == 10, "the load works at version 10")
-        claim(not records(demo, "n2")["ingested"] and not records(demo, "n3")["ingested"], "no block was sent")
-        with e2e_golden.nodes(home / "demo", "n1"):
-            e2e_golden.wait_for_newest_version()
-            client.expect("REINDEX TABLE t", "REINDEX")
-            wait_for("blocks are sent afterwards", lambda: records(demo, "n3")["ingested"] > 0)
-            claim(contents(demo, "t", "n1") == WHOLE, "the node that was down has every row")
-
-
 if __name__ == "__main__":
     isolate()
     main(one_node_is_killed_during_and_after_loads, replicas_are_killed_and_catch_up, a_disk_fills_during_a_load, a_file_waits_for_space,
-         a_conversion_without_space_lets_deletes_pass, drawn_loads_agree_with_a_model, version_10_sends_no_blocks)
+         a_conversion_without_space_lets_deletes_pass, drawn_loads_agree_with_a_model)

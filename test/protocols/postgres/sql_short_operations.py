@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Short transactions over several shards meet crashes, a backup, splits and merges, and format version 10.
+"""Short transactions over several shards meet crashes, a backup, splits and merges.
 
 Clients on all nodes run TPC-B's transaction on a few hot rows, and insert rows whose keys nobody else uses. The sums must agree at all
 times, what was acknowledged must stay, what was refused must not appear, and no INSERT may take its own row for a duplicate."""
@@ -18,7 +18,6 @@ from pathlib import Path
 
 import psycopg2
 
-from compatibility import e2e_golden as golden
 from demo_cluster import DemoCluster, claim, does, main, wait_for
 from golden.loopback import isolate
 from protocols.postgres.e2e_sql_integrity import ask
@@ -150,20 +149,6 @@ def requests_of(address, kind):
         return float(re.search(rf'^coterie_transaction_requests_total{{kind="{kind}"}} (\S+)$', answer.read().decode(), re.MULTILINE)[1])
 
 
-def version_10_looks_keys_up():
-    with golden.unpacked(golden.HERE / "golden/v10-additions.tar.xz") as home, golden.nodes(home / "demo", "n2", "n3"):
-        wait_for("SQL is served", lambda: golden.checks.sql("CREATE TABLE IF NOT EXISTS padding (words text)", user="") == "")
-        create_tables("127.0.0.3")
-        with Load(["127.0.0.2", "127.0.0.3"]) as load:
-            load.advances("at version 10")
-        with contextlib.closing(connect("127.0.0.3")) as one:
-            load.check(one)
-            reads = requests_of("127.0.0.3", "read")
-            expect(one, *[f"INSERT INTO member VALUES ({-number}, {-number})" for number in range(1, 101)])
-            claim(requests_of("127.0.0.3", "read") >= reads + 100, "no write is conditional")
-        claim(golden.active_version(3) == 10, "the cluster is still at version 10")
-
-
 if __name__ == "__main__":
     isolate()
-    main(hot_rows_survive_faults, version_10_looks_keys_up)
+    main(hot_rows_survive_faults)

@@ -5,7 +5,7 @@
 #include "sql/parse/tree.h"
 
 // The statements about owners, privileges and policies that change the catalog. Errors: 42501,
-// 42704; 0A000 before format version 11; and those of their objects' names.
+// 42704, and those of their objects' names.
 
 namespace coterie::sql {
 
