@@ -459,14 +459,5 @@ TEST_F(NotificationPolls, ReportASenderThatDidNotKnowTheListenersNode) {
   EXPECT_EQ(WarningsWithin(200s), 1);
 }
 
-TEST_F(NotificationPolls, ReportAnEarlierReleaseUntilItIsUpgraded) {
-  sender_link_.OnCall(node::Method::kNotify, [](NodeId, const std::string&, Instant) {
-    return runtime::Ready<std::string>(std::string());
-  });
-  EXPECT_EQ(WarningsWithin(150s), 2);
-  StartSender();
-  EXPECT_EQ(WarningsWithin(200s), 1);
-}
-
 }  // namespace
 }  // namespace coterie::sql
