@@ -8,7 +8,7 @@ set(COTERIE_ROOMS
     service/tables service/txn service/migration service/files service/feeds service/backup service/commit service/streams service/events service/saga service/relay service/views service/redis
     mesh mesh/xds service/mesh
     sql sql/parse sql/catalog sql/expr sql/logical sql/stats sql/state sql/estimate sql/rewrite sql/plan sql/bind
-    sql/run sql/explain sql/print sql/system sql/activity sql/follow sql/external sql/effects sql/replication sql/views sql/plpgsql sql/define sql/serve
+    sql/run sql/explain sql/print sql/system sql/activity sql/follow sql/external sql/effects sql/replication sql/views sql/plpgsql sql/define sql/serve sql/upgrade
     cql/types cql/parse cql/schema cql door/common door/etcd
     door/redis/wire door/redis/route door/redis/convergent door/redis door/postgres
     door/kafka/protocol door/kafka/groups door/kafka door/queues door/kurrent door/cql door/s3 door/webhdfs door/consul door/dns door/xds

@@ -1,7 +1,7 @@
 coterie_library(coterie_server SOURCES doors.cc encryption_setup.cc kinds.cc lanes.cc map_metrics.cc migration_table.cc old_format.cc otlp.cc probes.cc reactor_node.cc reactor_services.cc server.cc trace_exporter.cc
   DEPS coterie_door_admin coterie_door_consul coterie_door_cql coterie_door_dns coterie_door_etcd coterie_door_kafka coterie_door_kurrent coterie_door_postgres coterie_door_queues coterie_door_redis coterie_door_s3 coterie_door_webhdfs coterie_door_xds coterie_encryption coterie_release coterie_security
        coterie_node coterie_node_access coterie_node_commit coterie_node_events coterie_node_feeds coterie_node_leaderless coterie_node_multi_leader coterie_node_paxos coterie_node_pbft coterie_node_primary coterie_node_quota coterie_node_saga coterie_node_streams
-       coterie_node_txn coterie_service_migration coterie_service_relay)
+       coterie_node_txn coterie_service_migration coterie_service_relay coterie_sql_upgrade)
 coterie_test(server_sim_test
   SOURCES access_sim_test.cc backup_logs_sim_test.cc backup_schedules_sim_test.cc backup_sim_test.cc commit_sim_test.cc lane_clients_sim_test.cc lanes_sim_test.cc large_cluster_sim_test.cc primary_sim_test.cc quota_sim_test.cc saga_sim_test.cc server_sim_test.cc
           sparse_sim_test.cc tables_sim_test.cc tls_sim_test.cc views_sim_test.cc watched_sim_test.cc

@@ -15,7 +15,8 @@ bool IsFileMetadata(const placement::Keyspace& keyspace) {
 
 }  // namespace
 
-std::vector<node::Migration> MigrationTable(files::Service* files) {
+std::vector<node::Migration> MigrationTable(files::Service* files,
+                                            const sql::MigrationHost& databases) {
   const auto on_files = [files](auto step) {
     return [files, step](const std::string& /*keyspace*/, std::string from) {
       return step(files, std::move(from));

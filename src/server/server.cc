@@ -43,6 +43,7 @@
 #include "service/saga/sagas.h"
 #include "service/streams/stream_keyspaces.h"
 #include "service/tables/batch_log.h"
+#include "sql/serve/server.h"
 #include "sql/views/workers.h"
 #include "storage/chunks/directories.h"
 
@@ -75,6 +76,7 @@ struct Server::Parts {
                            storage::EngineFactory engines);
   void MakeSagasAndViews();
   void MakeDoors();
+  sql::Server& SqlServer();
   /// What nobody has to ask for.
   void BeginWork();
   Task<void> FollowMap();
@@ -107,11 +109,12 @@ struct Server::Parts {
   std::vector<std::string> former_chunk_directories;
   std::unique_ptr<files::FileStorage> files;
   std::unique_ptr<mesh::ControlPlane> mesh;
-  std::unique_ptr<node::Migrations> migrations;
 
   std::unique_ptr<node::BackupScheduler> backup_scheduler;
   std::unique_ptr<door::Host> offered;  // what the doors stand on
   Doors doors;
+  std::unique_ptr<sql::Server> unlistening_sql;  // see SqlServer
+  std::unique_ptr<node::Migrations> migrations;  // its sessions use a front end's server
   runtime::Scope scope;
 };
 
@@ -318,6 +321,20 @@ void Server::Parts::BeginWork() {
   scope.Spawn(FollowMap());
 }
 
+/// A node without a PostgreSQL listener also has to migrate the databases that it leads.
+sql::Server& Server::Parts::SqlServer() {
+  for (const auto& door : doors.all()) {
+    if (sql::Server* const server = door->sql_server()) return *server;
+  }
+  if (unlistening_sql == nullptr) {
+    unlistening_sql =
+        std::make_unique<sql::Server>(node->world(), kinds->shards().directory(), node->control(),
+                                      &node->transport(), access.get());
+    unlistening_sql->SetTempDir(node->config().data_dir);
+  }
+  return *unlistening_sql;
+}
+
 void Server::Parts::MakeDoors() {
   if (lanes) {
     lanes->first().streams = streams.get();
@@ -340,8 +357,11 @@ void Server::Parts::MakeDoors() {
       mesh::ControlPlane::Parts{node->world(), kinds->shards(), node->transport(), *feeds, *gossip,
                                 node->users(), node->config().name, node->config().failure_domain,
                                 [this] { return node->config().request_timeout; }});
+  const sql::MigrationHost databases{.world = &node->world(),
+                                     .directory = &kinds->shards().directory(),
+                                     .server = [this]() -> sql::Server& { return SqlServer(); }};
   migrations = std::make_unique<node::Migrations>(node->world(), kinds->shards(),
-                                                  MigrationTable(&files->On(0)));
+                                                  MigrationTable(&files->On(0), databases));
   outgoing->SetDiscovery([this](const std::string& host) { return mesh->Resolve(host); });
   offered = std::make_unique<door::Host>(
       door::Host{.world = node->world(),

@@ -301,15 +301,19 @@ std::shared_ptr<Database> Server::DatabaseOf(const std::string& name, ShardId id
   return database;
 }
 
-Task<SqlResult<CatalogPtr>> Server::LatestCatalogOf(std::string name) {
+SqlResult<std::shared_ptr<Database>> Server::OpenDatabase(const std::string& name) {
   const placement::ClusterMapPtr map = directory_.map();
   const placement::Keyspace* const keyspace = map->Find(name);
   node::Ranges* const ranges = directory_.ranges();
   if (!IsDatabase(keyspace) || ranges == nullptr)
-    co_return Refuse("3D000", fmt::format("database \"{}\" does not exist", name));
+    return Refuse("3D000", fmt::format("database \"{}\" does not exist", name));
   if (control_.IsBeingRestored(name))
-    co_return Refuse("57P03", fmt::format("database \"{}\" is being restored", name));
-  const std::shared_ptr<Database> database = DatabaseOf(name, keyspace->shards.front().id, *ranges);
+    return Refuse("57P03", fmt::format("database \"{}\" is being restored", name));
+  return DatabaseOf(name, keyspace->shards.front().id, *ranges);
+}
+
+Task<SqlResult<CatalogPtr>> Server::LatestCatalogOf(std::string name) {
+  COT_CO_ASSIGN(const std::shared_ptr<Database> database, OpenDatabase(name));
   co_return co_await database->LatestCatalog();
 }
 

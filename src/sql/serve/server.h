@@ -68,6 +68,10 @@ class Server {
   runtime::Task<void> Cancel(std::int32_t process, std::int32_t key);
   /// See Database::Host::catalog_of.
   runtime::Task<SqlResult<CatalogPtr>> LatestCatalogOf(std::string name);
+  /// It counts as in use while the result is held. Errors: 3D000; 57P03, it is being restored.
+  SqlResult<std::shared_ptr<Database>> OpenDatabase(const std::string& name);
+  /// For a session that is no connection of the PostgreSQL protocol.
+  std::int32_t NextProcess();
 
  private:
   runtime::Task<SqlStatus> MakeKeyspace(std::string name);
@@ -118,8 +122,6 @@ class Server {
   table_locks::Response ApplyLockUpdate(const table_locks::Update& update);
   // activity_calls.cc
   void ServeActivity();
-  /// For a session that is no connection of the PostgreSQL protocol.
-  std::int32_t NextProcess();
   /// The node's bound on clients, which its first reactor keeps.
   runtime::Task<Result<std::size_t>> ConnectionsMax();
   /// See Monitor::AskCluster.

@@ -1,0 +1,3 @@
+coterie_library(coterie_sql_upgrade
+  SOURCES database_migration.cc
+  DEPS coterie_sql coterie_service_migration)
