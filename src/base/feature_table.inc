@@ -9,3 +9,4 @@ COT_FEATURE(kSqlPublicConnect, 13)  // roles and databases are marked for PUBLIC
 COT_FEATURE(kClosedToRedisPatterns, 13)  // keyspaces that may hold etcd's keys are marked
 COT_FEATURE(kNodeKeys, 13)  // the map has each node's public key, which its connections prove
 COT_FEATURE(kCqlCheckedEntries, 13)  // a CQL schema says that its indexes and views miss no rows
+COT_FEATURE(kWithdrawnSettings, 13)  // stored values of settings that no longer exist are removed
