@@ -228,8 +228,8 @@ std::string DatabaseRecordIn(const Users& users, const std::string& database) {
   return found == users.databases.end() ? "" : found->second;
 }
 
-/// Gives a database the record that it has in `from`, and the grants that stand for CONNECT. With
-/// `narrow`, it only loses what `from` denies.
+/// Gives a database the record that it has in `from`, and the grants that stand for its SQL
+/// privileges. With `narrow`, it only loses what `from` denies.
 void CopyDatabaseAccess(const Users& from, const std::string& database, bool narrow, Users& users) {
   std::string record = DatabaseRecordIn(from, database);
   if (narrow) record = sql::CommonDatabaseRecord(record, DatabaseRecordIn(users, database));
@@ -244,6 +244,12 @@ void CopyDatabaseAccess(const Users& from, const std::string& database, bool nar
       } else if (!narrow) {
         std::ignore = access::AddGrant(users, holder, grant);
       }
+    }
+    if (!saved || narrow) continue;
+    // An old catalog needs its grants on tables, which the migration has since removed.
+    for (const access::Grant& grant : saved->grants()) {
+      if (grant.keyspace == database && sql::IsSqlOnlyGrant(grant))
+        std::ignore = access::AddGrant(users, holder, grant);
     }
   }
 }
