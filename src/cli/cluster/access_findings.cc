@@ -179,6 +179,7 @@ std::vector<AccessFinding> FindWideGrants(const GrantSources& sources) {
     const auto is_root = [](const Json& role) { return role.Text() == access::kRoot; };
     if (std::ranges::any_of(holder["roles"].items(), is_root)) return;
     for (const Json& item : holder["grants"].items()) {
+      if (!item["table"].IsNull()) continue;
       const access::Grant grant{
           .keyspace = item["keyspace"].Text(),
           .keys = {.begin = security::FromBase64(item["begin"].Text()).value_or(""),

@@ -4,6 +4,7 @@
 #include <fmt/ranges.h>
 
 #include <cstddef>
+#include <cstdint>
 #include <string_view>
 #include <utility>
 
@@ -40,6 +41,18 @@ std::string SqlPrivilegesText(sql::Privileges privileges) {
     if ((privileges & sql::privilege::Named(word)) != 0) words.push_back(word);
   }
   return fmt::format("{}", fmt::join(words, ","));
+}
+
+json::Object TableGrantJson(const std::string& database, const std::string& relation,
+                            sql::Privileges privileges) {
+  std::uint8_t rights = 0;
+  if ((privileges & sql::privilege::kSelect) != 0) rights |= access::kRead;
+  if ((privileges & ~sql::privilege::kSelect) != 0) rights |= access::kWrite;
+  return {{"access", access::AccessText(rights)},
+          {"keyspace", database},
+          {"connect", false},
+          {"table", relation},
+          {"privileges", SqlPrivilegesText(privileges)}};
 }
 
 /// TableGrants::names with empty names, for all databases that may have privileges.
@@ -122,13 +135,8 @@ runtime::Task<TableGrants> ReadTableGrants(const Call* call) {
         break;
       }
       for (const auto& [role, privileges] : ListedPrivilegesOn(*table, unlisted_owners)) {
-        for (const access::Grant& grant : sql::KeyGrantsFor(database, *table, privileges)) {
-          out.by_role[role]
-              .emplace_back(KeyGrantJson(grant))
-              .Add("table", relation)
-              .Add("privileges", SqlPrivilegesText(privileges));
-          ++listed;
-        }
+        out.by_role[role].push_back(TableGrantJson(database, relation, privileges));
+        ++listed;
       }
     }
   }

@@ -12,8 +12,7 @@
 
 namespace coterie::door::admin {
 
-/// SQL's privileges on tables, views and sequences. They are stored in the databases' catalogs, and
-/// listed as the grants on keys that stood for them before format version 11.
+/// SQL's privileges on tables, views and sequences. They are stored in the databases' catalogs.
 struct TableGrants {
   std::map<access::RoleId, std::vector<json::Object>> by_role;
   /// The tables of the grants that are stored with the users, by database and sql::GrantKey. A name

@@ -1,3 +1,3 @@
-coterie_library(coterie_service_migration SOURCES migrations.cc
+coterie_library(coterie_service_migration SOURCES migrations.cc withdrawn_settings.cc
   DEPS coterie_node_route coterie_node_control coterie_keyspace fmt::fmt)
 coterie_test(service_migration_test SOURCES migrations_test.cc DEPS coterie_service_migration coterie_node coterie_runtime_sim)

@@ -9,8 +9,8 @@
 #include "sql/catalog/definitions.h"
 #include "sql/catalog/layout.h"
 #include "sql/define/definer.h"
-#include "sql/define/security/grant_clause.h"
 #include "sql/define/tables/table_placement.h"
+#include "sql/state/old_grants.h"
 #include "sql/state/sequences.h"
 #include "sql/types/texts.h"
 #include "sql/types/type.h"
@@ -196,8 +196,9 @@ Task<SqlStatus> Definer::ChangeSequence(TablePtr old, Nodes options) {
   COT_CO_TRY(ReadOptions(options, /*fresh=*/false, &changed, &restart));
   // Otherwise the writers of its new table would gain USAGE, and those of the old one lose it.
   if (changed.sequence().owner_table() != old->stored.sequence().owner_table() &&
-      !changed.security().exact()) {
-    *changed.mutable_security() = WithExplicitUsage(session_, *catalog_, *old);
+      (!changed.security().exact() || changed.security().has_converted())) {
+    *changed.mutable_security() = WithOldGrants(session_, *catalog_, *old);
+    changed.mutable_security()->clear_converted();
   }
   session_.drawn.erase(changed.oid());
   // Where it was stays: transactions that are under way draw on from there.

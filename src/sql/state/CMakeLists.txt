@@ -7,5 +7,5 @@ coterie_library(coterie_sql_state
           activity/deadlock_detector.cc activity/transaction_ids.cc activity/wait_graph.cc lock_wait.cc work_watcher.cc
           statistics/refresher.cc statistics/statistics_cache.cc statistics/transaction_statistics.cc
           work_locks.cc locks/catalog_change.cc locks/lock_manager.cc locks/lock_owner.cc locks/schema_commit.cc locks/schema_locks.cc
-          locks/statement_locks.cc log_trimming.cc logins.cc
+          locks/statement_locks.cc log_trimming.cc logins.cc old_grants.cc
   DEPS coterie_sql_expr coterie_sql_stats coterie_node_access coterie_node_route coterie_resilience coterie_runtime_fiber coterie_service_relay coterie_txn xxhash)

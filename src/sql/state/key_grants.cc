@@ -1,7 +1,10 @@
 #include "sql/state/key_grants.h"
 
 #include <utility>
+#include <vector>
 
+#include "access/membership.h"
+#include "access/public_role.h"
 #include "sql/catalog/layout.h"
 
 namespace coterie::sql {
@@ -9,19 +12,9 @@ namespace coterie::sql {
 namespace {
 
 constexpr std::size_t kKeyPrivilegeBits = 7;
-/// What the key of a table does not stand for.
-constexpr Privileges kRarePrivileges =
-    privilege::kAll & ~(privilege::kSelect | privilege::kChanges);
 
-/// The bits that are granted for privileges on a sequence. Nodes before format version 11 allow
-/// nextval by kUpdate, so both USAGE and UPDATE include it.
-Privileges EncodeForSequence(Privileges held) {
-  using namespace privilege;
-  return (held & kSelect) | ((held & kUsage) != 0 ? kUpdate | kInsert : 0) |
-         ((held & kUpdate) != 0 ? kUpdate | kDelete : 0);
-}
-
-/// The inverse, for any relation. kUpdate alone is an older grant of UPDATE.
+/// On a sequence, kUpdate allows nextval. With it, kInsert stands for USAGE and kDelete for UPDATE.
+/// kUpdate alone is an older grant of UPDATE.
 Privileges DecodeKeyBits(const Table& relation, Privileges bits) {
   using namespace privilege;
   if (relation.kind() != 'S') return bits;
@@ -32,52 +25,20 @@ Privileges DecodeKeyBits(const Table& relation, Privileges bits) {
 }
 
 /// Outside the catalog, so that a write to it through another protocol does no harm.
-std::string PrivilegePrefix(const Table& relation) { return TurnKey() + GrantKey(relation) + '/'; }
+std::string PrivilegePrefix(const std::string& grant_key) { return TurnKey() + grant_key + '/'; }
 
-std::string PrivilegeKey(const Table& relation, std::size_t bit) {
-  return PrivilegePrefix(relation) + privilege::kLetters[bit];
-}
-
-/// The grants that stand for exactly these bits.
-std::vector<access::Grant> GrantsForBits(const std::string& keyspace, const Table& relation,
-                                         Privileges bits) {
-  std::vector<access::Grant> out;
-  const auto add = [&](access::Range keys, std::uint8_t access) {
-    out.push_back({.keyspace = keyspace, .keys = std::move(keys), .access = access});
-  };
-  std::uint8_t whole = 0;
-  if ((bits & privilege::kSelect) != 0) whole |= access::kRead;
-  if ((bits & privilege::kChanges) == privilege::kChanges) whole |= access::kWrite;
-  if (whole != 0) add(access::OneKey(GrantKey(relation)), whole);
-  if (bits == privilege::kAll) {  // one grant for the rest, since all grants share 1 MiB
-    add(access::Prefix(PrivilegePrefix(relation)), access::kWrite);
-    return out;
-  }
-  const Privileges single =
-      bits & ((whole & access::kWrite) != 0 ? kRarePrivileges : ~privilege::kSelect);
-  for (std::size_t bit = 0; bit < kKeyPrivilegeBits; ++bit) {
-    if ((single & (1U << bit)) != 0)
-      add(access::OneKey(PrivilegeKey(relation, bit)), access::kWrite);
-  }
-  return out;
-}
-
-Privileges KeyBitsIn(std::span<const access::Grant> grants, const std::string& keyspace,
-                     const Table& relation) {
-  const std::string key = GrantKey(relation);
-  const std::string prefix = PrivilegePrefix(relation);
+/// `key` and `prefix`: the relation's GrantKey and PrivilegePrefix.
+Privileges KeyBitsOf(const access::Grant& grant, const std::string& key,
+                     const std::string& prefix) {
   Privileges out = 0;
-  for (const access::Grant& grant : grants) {
-    if (grant.keyspace != keyspace) continue;
-    if (grant.keys.begin == key && grant.keys == access::OneKey(key)) {
-      if ((grant.access & access::kRead) != 0) out |= privilege::kSelect;
-      if ((grant.access & access::kWrite) != 0) out |= privilege::kChanges;
-    }
-    if ((grant.access & access::kWrite) == 0 || !grant.keys.begin.starts_with(prefix)) continue;
-    if (grant.keys == access::Prefix(prefix)) out |= privilege::kAll;
-    for (std::size_t bit = 0; bit < kKeyPrivilegeBits; ++bit) {
-      if (grant.keys == access::OneKey(PrivilegeKey(relation, bit))) out |= 1U << bit;
-    }
+  if (grant.keys.begin == key && grant.keys == access::OneKey(key)) {
+    if ((grant.access & access::kRead) != 0) out |= privilege::kSelect;
+    if ((grant.access & access::kWrite) != 0) out |= privilege::kChanges;
+  }
+  if ((grant.access & access::kWrite) == 0 || !grant.keys.begin.starts_with(prefix)) return out;
+  if (grant.keys == access::Prefix(prefix)) return privilege::kAll;
+  for (std::size_t bit = 0; bit < kKeyPrivilegeBits; ++bit) {
+    if (grant.keys == access::OneKey(prefix + privilege::kLetters[bit])) out |= 1U << bit;
   }
   return out;
 }
@@ -126,6 +87,16 @@ std::string GrantKeyIn(const access::Grant& grant) {
   return rest.substr(0, rest.rfind('/'));
 }
 
+std::set<std::string> GrantKeysIn(const access::Users& users, const std::string& keyspace) {
+  std::set<std::string> keys;
+  for (const access::Principal& one : AllPrincipals(users)) {
+    for (const access::Grant& grant : one.grants()) {
+      if (grant.keyspace == keyspace) keys.insert(GrantKeyIn(grant));
+    }
+  }
+  return keys;
+}
+
 Privileges PrivilegesByKeys(const access::Rights& rights, const std::string& keyspace,
                             const Table& relation) {
   const std::string key = GrantKey(relation);
@@ -133,7 +104,7 @@ Privileges PrivilegesByKeys(const access::Rights& rights, const std::string& key
   if (rights.AllowsKey(access::kRead, keyspace, key)) bits |= privilege::kSelect;
   if (!rights.AllowsSome(access::kWrite, keyspace)) return bits;
   if (rights.AllowsKey(access::kWrite, keyspace, key)) bits |= privilege::kChanges;
-  std::string single = PrivilegeKey(relation, 0);
+  std::string single = PrivilegePrefix(key) + ' ';
   for (std::size_t bit = 0; bit < kKeyPrivilegeBits; ++bit) {
     single.back() = privilege::kLetters[bit];
     if (rights.AllowsKey(access::kWrite, keyspace, single)) bits |= 1U << bit;
@@ -141,31 +112,39 @@ Privileges PrivilegesByKeys(const access::Rights& rights, const std::string& key
   return DecodeKeyBits(relation, bits);
 }
 
-Privileges PrivilegesIn(std::span<const access::Grant> grants, const std::string& keyspace,
-                        const Table& relation) {
-  return grants.empty() ? 0 : DecodeKeyBits(relation, KeyBitsIn(grants, keyspace, relation));
+catalog::Acl KeyGrantsOn(const access::Users& users, const std::string& keyspace,
+                         const Table& relation) {
+  const std::string key = GrantKey(relation);
+  const std::string prefix = PrivilegePrefix(key);
+  catalog::Acl out;
+  for (const access::Principal& one : AllPrincipals(users)) {
+    Privileges bits = 0;
+    for (const access::Grant& grant : one.grants()) {
+      if (grant.keyspace == keyspace) bits |= KeyBitsOf(grant, key, prefix);
+    }
+    if (bits == 0) continue;
+    catalog::AclItem& item = *out.add_items();
+    item.set_grantee(one.name == access::kPublicRole ? kPublicRoleId : one.id());
+    item.set_privileges(DecodeKeyBits(relation, bits));
+  }
+  return out;
 }
 
-std::vector<access::Grant> KeyGrantsFor(const std::string& keyspace, const Table& relation,
-                                        Privileges privileges) {
-  return GrantsForBits(keyspace, relation,
-                       relation.kind() == 'S' ? EncodeForSequence(privileges) : privileges);
-}
-
-access::Refusal EditKeyGrants(access::Users& users, const access::Holder& holder,
-                              const std::string& keyspace, const Table& relation,
-                              Privileges privileges, bool is_grant) {
-  if (holder.role ? !users.roles.contains(holder.name) : users.Find(holder.name) == nullptr)
-    return access::Refusal::kNoRole;
-  const Privileges had = KeyBitsIn(
-      holder.role ? users.roles.find(holder.name)->second.grants : users.Find(holder.name)->grants,
-      keyspace, relation);
-  Privileges has = DecodeKeyBits(relation, had);
-  has = is_grant ? has | privileges : has & ~privileges;
-  for (const access::Grant& grant : GrantsForBits(keyspace, relation, had))
-    RemoveGrant(users, holder, grant);
-  for (access::Grant& grant : KeyGrantsFor(keyspace, relation, has)) {
-    const access::Refusal refusal = AddGrant(users, holder, std::move(grant));
+access::Refusal RemoveKeyGrants(access::Users& users, const std::string& keyspace,
+                                const std::string& key) {
+  const auto is_on_relation = [&](const access::Grant& grant) {
+    return grant.keyspace == keyspace && GrantKeyIn(grant) == key;
+  };
+  std::vector<access::Holder> holders;
+  for (auto& [name, user] : users.users) {
+    if (std::erase_if(user.grants, is_on_relation) > 0) holders.push_back({.name = name});
+  }
+  for (auto& [name, role] : users.roles) {
+    if (std::erase_if(role.grants, is_on_relation) > 0)
+      holders.push_back({.role = true, .name = name});
+  }
+  for (const access::Holder& holder : holders) {
+    const access::Refusal refusal = AddGrant(users, holder, GuestGrant(keyspace));
     if (refusal != access::Refusal::kNone) return refusal;
   }
   return access::Refusal::kNone;

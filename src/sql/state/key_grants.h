@@ -1,8 +1,7 @@
 #pragma once
 
-#include <span>
+#include <set>
 #include <string>
-#include <vector>
 
 #include "access/change.h"
 #include "access/rights.h"
@@ -14,7 +13,7 @@
 // Before format version 11, a privilege on a relation is a grant on a key made of its catalog entry
 // and its identity. Reading that key stands for SELECT, and writing it for INSERT, UPDATE and
 // DELETE together. Any other privilege is the right to write a key that ends in that key and its
-// letter. Such grants stay valid beside the catalog's ACLs.
+// letter. Such a grant is valid until it has become an ACL entry (old_grants.h).
 
 namespace coterie::sql {
 
@@ -32,19 +31,17 @@ bool IsSqlOnlyGrant(const access::Grant& grant);
 std::string GrantKey(const Table& relation);
 /// That key, if the grant stands for a privilege on a relation. Otherwise it is no relation's key.
 std::string GrantKeyIn(const access::Grant& grant);
+/// GrantKeyIn of all grants in the keyspace.
+std::set<std::string> GrantKeysIn(const access::Users& users, const std::string& keyspace);
 
 /// What the rights allow on a relation.
 Privileges PrivilegesByKeys(const access::Rights& rights, const std::string& keyspace,
                             const Table& relation);
-/// What those among `grants` stand for that name the relation.
-Privileges PrivilegesIn(std::span<const access::Grant> grants, const std::string& keyspace,
-                        const Table& relation);
-/// The inverse: the grants that stand for exactly these privileges.
-std::vector<access::Grant> KeyGrantsFor(const std::string& keyspace, const Table& relation,
-                                        Privileges privileges);
-/// Adds privileges to the holder's grants on the relation, or removes them.
-access::Refusal EditKeyGrants(access::Users& users, const access::Holder& holder,
-                              const std::string& keyspace, const Table& relation,
-                              Privileges privileges, bool is_grant);
+/// What the grants that name the relation stand for, without grantors.
+catalog::Acl KeyGrantsOn(const access::Users& users, const std::string& keyspace,
+                         const Table& relation);
+/// Replaces the grants on the relation with that GrantKey by GuestGrant.
+access::Refusal RemoveKeyGrants(access::Users& users, const std::string& keyspace,
+                                const std::string& key);
 
 }  // namespace coterie::sql

@@ -69,36 +69,17 @@ HeldPrivileges HeldOnColumn(const Actor& actor, const Table& relation, int colum
                 OwnerOf(relation.stored.security()));
 }
 
-catalog::Acl ImpliedUsageOf(const Catalog& catalog, const Table& sequence) {
-  catalog::Acl out;
-  const TablePtr table = catalog.Find(sequence.stored.sequence().owner_table());
-  if (table == nullptr || sequence.stored.security().exact()) return out;
-  const RoleId owner = OwnerOf(sequence.stored.security());
-  const auto add = [&](const catalog::Acl& acl, Privileges writes) {
-    for (const catalog::AclItem& writer : acl.items()) {
-      if ((writer.privileges() & writes) == 0 || writer.grantee() == owner) continue;
-      catalog::AclItem item;
-      item.set_grantee(writer.grantee());
-      item.set_grantor(owner);
-      item.set_privileges(privilege::kUsage);
-      MergeAclItem(item, &out);
-    }
-  };
-  add(table->stored.security().acl(), privilege::kInsert | privilege::kUpdate);
-  for (const catalog::Column& column : table->stored.columns()) {
-    // An identity column needs no privilege on its sequence.
-    if (column.sequence() == sequence.oid() && !column.identity().empty()) return {};
-    if (!column.dropped()) add(column.acl(), privilege::kInsert);
-  }
-  return out;
-}
-
 HeldPrivileges HeldOnSchema(const Actor& actor, const catalog::Schema& schema) {
   if (schema.oid() == kTemporary) return EverythingOf(AclKind::kSchema);
   HeldPrivileges held = HeldOn(actor, SecurityOf(schema), AclKind::kSchema);
   if (MayUseSchema(actor, schema)) held.privileges |= privilege::kUsage;
   if (actor.has_database) held.privileges |= privilege::kCreate;
   return held;
+}
+
+bool IsOpenWithoutGrant(const catalog::Schema& schema) {
+  const Actor anybody{.roles = {kPublicRoleId}};
+  return !schema.checks_usage() && !MayUseSchema(anybody, schema, /*strict=*/true);
 }
 
 bool MayUseSchema(const Actor& actor, const catalog::Schema& schema, bool strict) {

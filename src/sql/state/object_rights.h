@@ -21,12 +21,10 @@ HeldPrivileges HeldOn(const Actor& actor, const catalog::Security& security, Acl
 HeldPrivileges HeldOn(const SessionState& session, const Actor& actor, const Table& relation);
 /// Only by the column's own ACL.
 HeldPrivileges HeldOnColumn(const Actor& actor, const Table& relation, int column);
-/// The USAGE that a sequence without Security.exact gives the writers of its table, as grants by
-/// the sequence's owner.
-catalog::Acl ImpliedUsageOf(const Catalog& catalog, const Table& sequence);
-/// A schema from before format version 12 is open: every role has USAGE on it, until that is first
-/// revoked from any role.
 HeldPrivileges HeldOnSchema(const Actor& actor, const catalog::Schema& schema);
+/// A schema from before format version 12 is open: every role has USAGE on it, until it is migrated
+/// or USAGE is revoked from any role. Whether that is more than its ACL says.
+bool IsOpenWithoutGrant(const catalog::Schema& schema);
 /// Whether it has USAGE. With `strict`, it is not enough that the schema is open.
 bool MayUseSchema(const Actor& actor, const catalog::Schema& schema, bool strict = false);
 HeldPrivileges HeldOnLanguage(const Actor& actor, const Catalog& catalog, std::string_view name);

@@ -66,6 +66,15 @@ bool MaySelectColumns(const SessionState& session, const Actor& actor, const Tab
   return allowed;
 }
 
+/// Whether a grant on keys, which has become an ACL entry since, gave it SELECT at that time.
+bool HadSelectByKeys(const Actor& actor, const Table& then, const TablePtr& now) {
+  const auto converted = [&actor](const Table& relation) {
+    const catalog::Security& security = relation.stored.security();
+    return HeldBy(actor.roles, security.converted(), OwnerOf(security)).privileges;
+  };
+  return now != nullptr && (converted(*now) & ~converted(then) & privilege::kSelect) != 0;
+}
+
 /// A view's owner and options decide what it shows, as its query does.
 bool HasLostDefinition(const Table& then, const Table& now, const ColumnSet& columns) {
   bool is_lost = then.stored.query() != now.stored.query();
@@ -97,9 +106,11 @@ SqlStatus CheckPastNeeds(const SessionState& session, const Actor& actor, const 
   // The plan has the policies of the present roles, which may show more than those of that time.
   const bool has_other_policies =
       PolicyScopeOf(earlier, then) == PolicyScope::kAll && HasGainedSince(session, actor, at);
-  if (has_other_policies || !MaySelectColumns(session, earlier, then, needs.selected))
-    return DenyPastRead(WordOfRelation(then), then.name(), kLackedThen);
   const TablePtr now = session.database.catalog()->Find(then.oid());
+  const bool had_select = MaySelectColumns(session, earlier, then, needs.selected) ||
+                          HadSelectByKeys(earlier, then, now);
+  if (has_other_policies || !had_select)
+    return DenyPastRead(WordOfRelation(then), then.name(), kLackedThen);
   const bool is_allowed = now == nullptr ? earlier.Owns(OwnerOf(then.stored.security()))
                                          : !HasLostDefinition(then, *now, needs.selected) ||
                                                actor.Owns(OwnerOf(now->stored.security()));

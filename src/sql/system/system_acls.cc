@@ -1,3 +1,4 @@
+#include <algorithm>
 #include <set>
 #include <tuple>
 #include <utility>
@@ -7,32 +8,11 @@
 #include "sql/run/execution.h"
 #include "sql/state/actor.h"
 #include "sql/state/key_grants.h"
-#include "sql/state/object_rights.h"
-#include "sql/system/open_schemas.h"
+#include "sql/state/old_grants.h"
 #include "sql/system/system_security.h"
 #include "sql/types/arrays.h"
 
 namespace coterie::sql {
-
-namespace {
-
-/// Adds what grants on keys stand for, as granted by the owner. Returns whether there are any.
-template <class PrivilegesOf>
-bool AddKeyGrants(const Execution& x, RoleId owner, PrivilegesOf privileges_of, catalog::Acl* acl) {
-  bool any = false;
-  for (const access::Principal& one : AllPrincipals(VisibleUsers(x.session))) {
-    catalog::AclItem item;
-    item.set_privileges(privileges_of(one.grants()));
-    if (item.privileges() == 0) continue;
-    item.set_grantee(one.name == access::kPublicRole ? kPublicRoleId : one.id());
-    item.set_grantor(owner);
-    MergeAclItem(item, acl);
-    any = true;
-  }
-  return any;
-}
-
-}  // namespace
 
 Datum OwnerOid(const catalog::Security& security, const Execution& x) {
   const RoleId owner = OwnerOf(security);
@@ -71,16 +51,7 @@ Datum ShownAcl(const catalog::Acl& acl, RoleId owner, const Execution& x) {
 
 Datum AclOf(const Table& table, const Execution& x) {
   if (table.oid() < kFirstUserOid || table.kind() == 'c') return {};
-  catalog::Security security = Explicit(table.stored.security(), AclKindOf(table));
-  const auto on_table = [&](const std::vector<access::Grant>& grants) {
-    return PrivilegesIn(grants, x.session.start.database, table);
-  };
-  const bool by_keys = AddKeyGrants(x, security.owner(), on_table, security.mutable_acl());
-  // A restored sequence has only the privileges that its dump lists.
-  const catalog::Acl implied = ImpliedUsageOf(*x.session.catalog, table);
-  for (const catalog::AclItem& item : implied.items()) MergeAclItem(item, security.mutable_acl());
-  const bool has_acl = by_keys || !implied.items().empty() || table.stored.security().has_acl();
-  return has_acl ? AclOf(security, x) : Datum();
+  return AclOf(WithOldGrants(x.session, *x.session.catalog, table), x);
 }
 
 Datum AclOf(const catalog::Column& column, const Execution& x) {
@@ -103,12 +74,17 @@ Datum DatabaseAcl(std::string_view database, const Execution& x) {
   catalog::Security security = Explicit(stored, AclKind::kDatabase);
   const access::Grant all = DatabaseGrant(std::string(database));
   const access::Grant connect = ConnectGrant(std::string(database));
-  const auto on_database = [&](const std::vector<access::Grant>& grants) {
-    if (std::ranges::count(grants, all) > 0) return AllPrivilegesOf(AclKind::kDatabase);
-    return std::ranges::count(grants, connect) > 0 ? privilege::kConnect : 0;
-  };
   const catalog::Acl before = security.acl();
-  AddKeyGrants(x, security.owner(), on_database, security.mutable_acl());
+  for (const access::Principal& one : AllPrincipals(VisibleUsers(x.session))) {
+    catalog::AclItem item;
+    if (std::ranges::count(one.grants(), connect) > 0) item.set_privileges(privilege::kConnect);
+    if (std::ranges::count(one.grants(), all) > 0)
+      item.set_privileges(AllPrivilegesOf(AclKind::kDatabase));
+    if (item.privileges() == 0) continue;
+    item.set_grantee(one.name == access::kPublicRole ? kPublicRoleId : one.id());
+    item.set_grantor(security.owner());
+    MergeAclItem(item, security.mutable_acl());
+  }
   return stored.has_acl() || !IsSameAcl(before, security.acl()) ? AclOf(security, x) : Datum();
 }
 
@@ -117,9 +93,10 @@ Datum DatabaseOwnerOid(std::string_view database, const Execution& x) {
 }
 
 void FillSchemas(const Catalog& catalog, Execution& x, Rows& rows) {
-  const OpenSchemas open_schemas(catalog);
   for (const auto& [oid, schema] : catalog.schemas()) {
-    const catalog::Security security = open_schemas.ShownSecurity(schema);
+    // A dump revokes the initial privileges of public that are not listed.
+    const bool is_built_in = oid < kFirstUserOid && oid != kPublic;
+    const catalog::Security security = is_built_in ? schema.security() : SecurityOf(schema);
     rows.Add({{"oid", Number(oid)},
               {"nspname", Text(schema.name())},
               {"nspowner", OwnerOid(security, x)},

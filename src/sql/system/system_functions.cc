@@ -13,7 +13,6 @@
 #include "sql/print/definitions.h"
 #include "sql/run/execution.h"
 #include "sql/state/session_state.h"
-#include "sql/system/open_schemas.h"
 #include "sql/system/system_security.h"
 #include "sql/types/arrays.h"
 #include "sql/types/names.h"
@@ -115,7 +114,7 @@ void AddUserFunction(const catalog::Function& stored, Execution& x, Rows& rows) 
             {"prorettype", Number(function.result())},
             {"proargtypes", NumberVector(type_oid::kOid, inputs)},
             {"prosrc", Text(aggregate ? "aggregate_dummy" : std::string_view(function.body()))},
-            {"proacl", AclOf(ShownRoutineSecurity(function, x.session), x)}});
+            {"proacl", AclOf(function.security(), x)}});
   SetParameterColumns(function, rows);
   if (LanguageOf(function) == kLanguageC) rows.Set({{"prosrc", Text(function.name())}});
   if (!defaults.empty())

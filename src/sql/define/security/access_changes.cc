@@ -4,12 +4,14 @@
 
 #include <algorithm>
 #include <utility>
+#include <vector>
 
 #include "access/public_role.h"
 #include "base/utf8.h"
 #include "sql/define/definer.h"
 #include "sql/state/key_grants.h"
 #include "sql/state/object_rights.h"
+#include "sql/state/old_grants.h"
 
 namespace coterie::sql {
 
@@ -65,6 +67,28 @@ SqlStatus StoreSecurity(Definer& definer, Oid entry, catalog::Security security)
   if (const ObjectPtr object = catalog.FindObject(entry))
     return StoreWithSecurity(definer, *object, std::move(security));
   return StoreWithSecurity(definer, catalog.extensions().find(entry)->second, std::move(security));
+}
+
+SqlStatus ConvertOldGrants(Definer& definer, Oid relation) {
+  SessionState& session = definer.session();
+  const std::string& keyspace = session.start.database;
+  // The table comes last, because its grants on keys decide who may use the sequences.
+  std::vector<TablePtr> all = definer.current().OwnedSequences(relation);
+  all.push_back(definer.current().Find(relation));
+  for (const TablePtr& one : all) {
+    if (one->is_temporary()) continue;
+    catalog::Security security = WithOldGrants(session, definer.current(), *one);
+    if (security.SerializeAsString() != one->stored.security().SerializeAsString())
+      COT_TRY(StoreSecurity(definer, one->oid(), std::move(security)));
+    if (KeyGrantsOn(VisibleUsers(session), keyspace, *one).items().empty()) continue;
+    // A session that misses the grants must not go by a catalog without the entries.
+    NoteAccessChange(session);
+    const auto remove = [keyspace, key = GrantKey(*one)](access::Users& users) {
+      return RemoveKeyGrants(users, keyspace, key);
+    };
+    AddRoleChange(session, {.what = "", .make = remove});
+  }
+  return {};
 }
 
 SqlStatus CheckMayBecomeOwner(SessionState& session, RoleId role) {

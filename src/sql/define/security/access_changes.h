@@ -16,6 +16,10 @@ class Definer;
 /// Replaces the owner and the ACL of any entry.
 SqlStatus StoreSecurity(Definer& definer, Oid entry, catalog::Security security);
 
+/// Stores WithOldGrants for a relation and its sequences. Their grants on keys are removed after
+/// the commit, so the privileges are in force throughout.
+SqlStatus ConvertOldGrants(Definer& definer, Oid relation);
+
 /// Whether the current user may give an object to the role. Warns if the cluster cannot store
 /// owners yet. Error: 42501.
 SqlStatus CheckMayBecomeOwner(SessionState& session, RoleId role);

@@ -181,27 +181,6 @@ SqlStatus CheckRevokeHasEffect(const SessionState& session, const GrantClause& c
   return {};
 }
 
-catalog::Security WithExplicitUsage(const SessionState& session, const Catalog& catalog,
-                                    const Table& sequence) {
-  catalog::Security security = sequence.stored.security();
-  catalog::Acl implied = ImpliedUsageOf(catalog, sequence);
-  if (const TablePtr table = catalog.Find(sequence.stored.sequence().owner_table())) {
-    for (const access::Principal& one : AllPrincipals(VisibleUsers(session))) {
-      const Privileges by_keys = PrivilegesIn(one.grants(), session.start.database, *table);
-      if ((by_keys & (privilege::kInsert | privilege::kUpdate)) == 0) continue;
-      catalog::AclItem& item = *implied.add_items();
-      item.set_grantee(one.name == access::kPublicRole ? kPublicRoleId : one.id());
-      item.set_grantor(OwnerOf(security));
-      item.set_privileges(privilege::kUsage);
-    }
-  }
-  if (!implied.items().empty()) security = Explicit(security, AclKind::kSequence);
-  for (const catalog::AclItem& item : implied.items()) MergeAclItem(item, security.mutable_acl());
-  security.set_owner(OwnerOf(security));
-  security.set_exact(true);
-  return security;
-}
-
 bool IgnoreGrantWithoutAcl(const PgQuery__GrantStmt& statement, SessionState& session) {
   const bool lacks_acl = statement.objtype == PG_QUERY__OBJECT_TYPE__OBJECT_TABLESPACE ||
                          statement.objtype == PG_QUERY__OBJECT_TYPE__OBJECT_PARAMETER_ACL;

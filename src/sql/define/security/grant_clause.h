@@ -63,11 +63,6 @@ std::unexpected<SqlError> RefuseOverriddenRevoke(const SessionState& session, Ro
 SqlStatus CheckRevokeHasEffect(const SessionState& session, const GrantClause& clause,
                                Privileges privileges, const GrantedObject& object);
 
-/// For a sequence without Security.exact, which the writers of its table may use: the exact owner
-/// and privileges that give them USAGE.
-catalog::Security WithExplicitUsage(const SessionState& session, const Catalog& catalog,
-                                    const Table& sequence);
-
 /// Whether it is a GRANT on tablespaces or parameters, which have no ACL. It then warns.
 bool IgnoreGrantWithoutAcl(const PgQuery__GrantStmt& statement, SessionState& session);
 

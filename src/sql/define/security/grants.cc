@@ -12,7 +12,6 @@
 #include "sql/define/security/access_changes.h"
 #include "sql/define/security/grant_clause.h"
 #include "sql/define/security/security.h"
-#include "sql/state/key_grants.h"
 #include "sql/state/object_rights.h"
 #include "sql/state/rights.h"
 #include "sql/types/names.h"
@@ -170,7 +169,7 @@ class Granter {
     const SecuredEntry entry = *FindSecured(definer_.current(), oid);
     temporary_ = entry.schema == kTemporary;
     if (entry.kind == AclKind::kTable || entry.kind == AclKind::kSequence) {
-      COT_TRY(ConvertImpliedUsage(entry));
+      COT_TRY(ConvertOldGrants(definer_, oid));
       return OnRelation(definer_.current().Find(oid), *FindSecured(definer_.current(), oid));
     }
     catalog::Security security = Explicit(entry.security, entry.kind);
@@ -209,9 +208,6 @@ class Granter {
           privileges,
           {.kind = entry.kind, .owner = before.owner(), .word = entry.word, .name = entry.name},
           relation.mutable_security()->mutable_acl()));
-      const bool by_owner = ActsAsOwner(before.owner()) || actor_->Owns(before.owner());
-      if (!clause_.is_grant && !clause_.grant_option && by_owner)
-        RevokeKeyGrants(table, privileges);
     }
     COT_TRY(OnColumns(*table, before, &relation));
     return definer_.Save(std::move(relation));
@@ -256,42 +252,6 @@ class Granter {
       if (column.acl().items().empty()) column.clear_acl();
     }
     return {};
-  }
-
-  /// The writers of its table may use a sequence without Security.exact. That becomes their grant
-  /// of USAGE before the table gets another writer, and before a REVOKE on the sequence.
-  SqlStatus ConvertImpliedUsage(const SecuredEntry& entry) {
-    if (clause_.is_grant && entry.kind == AclKind::kTable) {
-      for (const TablePtr& sequence : definer_.current().OwnedSequences(entry.oid))
-        COT_TRY(MakeSequenceExact(*sequence));
-    }
-    if (clause_.is_grant || entry.kind != AclKind::kSequence) return {};
-    return MakeSequenceExact(*definer_.current().Find(entry.oid));
-  }
-
-  SqlStatus MakeSequenceExact(const Table& sequence) {
-    const TablePtr table = definer_.current().Find(sequence.stored.sequence().owner_table());
-    if (table == nullptr || sequence.stored.security().exact()) return {};
-    catalog::Relation relation = sequence.stored;
-    *relation.mutable_security() = WithExplicitUsage(session_, definer_.current(), sequence);
-    return definer_.Save(std::move(relation));
-  }
-
-  /// Those from before format version 11 count as granted by the owner.
-  void RevokeKeyGrants(const TablePtr& table, Privileges privileges) {
-    const std::string& keyspace = session_.start.database;
-    for (const RoleId grantee : clause_.grantees) {
-      const std::vector<access::Grant>* const grants =
-          GrantsOfHolder(VisibleUsers(session_), grantee);
-      if (grants == nullptr || (PrivilegesIn(*grants, keyspace, *table) & privileges) == 0)
-        continue;
-      const HolderEdit edit = [=](access::Users& users, const access::Holder& holder) {
-        return EditKeyGrants(users, holder, keyspace, *table, privileges, /*is_grant=*/false);
-      };
-      AddRoleChange(session_, {.what = "", .make = [grantee, edit](access::Users& users) {
-                                 return EditHolder(users, grantee, edit);
-                               }});
-    }
   }
 
   SqlStatus OnLanguage(std::string_view name) {
