@@ -2,6 +2,7 @@
 
 #include <vector>
 
+#include "node/control/operator_control.h"
 #include "service/migration/migrations.h"
 #include "sql/upgrade/database_migration.h"
 
@@ -11,8 +12,9 @@ class Service;
 
 namespace coterie::server {
 
-/// All migrations of stored data. `files` is the first reactor's, and outlives the result.
+/// All migrations of stored data. The arguments are the first reactor's, and outlive the result.
 std::vector<node::Migration> MigrationTable(files::Service* files,
-                                            const sql::MigrationHost& databases);
+                                            const sql::MigrationHost& databases,
+                                            node::OperatorControl& operators);
 
 }  // namespace coterie::server

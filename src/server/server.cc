@@ -360,8 +360,8 @@ void Server::Parts::MakeDoors() {
   const sql::MigrationHost databases{.world = &node->world(),
                                      .directory = &kinds->shards().directory(),
                                      .server = [this]() -> sql::Server& { return SqlServer(); }};
-  migrations = std::make_unique<node::Migrations>(node->world(), kinds->shards(),
-                                                  MigrationTable(&files->On(0), databases));
+  migrations = std::make_unique<node::Migrations>(
+      node->world(), kinds->shards(), MigrationTable(&files->On(0), databases, node->operators()));
   outgoing->SetDiscovery([this](const std::string& host) { return mesh->Resolve(host); });
   offered = std::make_unique<door::Host>(
       door::Host{.world = node->world(),
