@@ -97,6 +97,7 @@ coterie_cluster_test(damaged_reads_long operations/e2e_damaged_reads.py ENVIRONM
 coterie_cluster_test(damage_under_load_long operations/damage_under_load_long.py)
 coterie_cluster_test(golden_long compatibility/e2e_golden.py ENVIRONMENT LONG=1 TIMEOUT 2400)
 coterie_cluster_test(golden_v12_long compatibility/e2e_golden_v12.py ENVIRONMENT LONG=1 TIMEOUT 2400)
+coterie_cluster_test(sql_migration_long compatibility/e2e_sql_migration.py ENVIRONMENT LONG=1 TIMEOUT 7200)
 set(release cecd50e2)
 coterie_cluster_test(previous_manual_long compatibility/previous_manual.py ENVIRONMENT RELEASE=${release} TIMEOUT 7200)
 # The previous release is built in the directory that `make upgrade` uses.
