@@ -44,8 +44,11 @@ def is_intended(database, before, name, role, lost, gained):
     if kind == "function" and (lost, gained) == ({"execute"}, set()):
         return place in CALLERS and role not in CALLERS[place]
     if kind == "sequence" and (lost, gained) == (set(), {"usage"}):
-        table = sql(f"SET search_path = ''; SELECT refobjid::regclass FROM pg_depend WHERE objid = '{place}'::regclass "
-                    "AND refclassid = 'pg_class'::regclass", database)
+        table = sql(
+            f"SET search_path = ''; SELECT refobjid::regclass FROM pg_depend WHERE objid = '{place}'::regclass "
+            "AND refclassid = 'pg_class'::regclass",
+            database,
+        )
         return bool({"insert", "insert-column", "update"} & set(before.get(f"table {table}", {}).get(role, "").split()))
     # This is no part of the migration: beside policies, a grant on the keyspace gives only the rows (docs/use/sql-privileges.md).
     has_policies = sql("SELECT bool_or(relrowsecurity) FROM pg_class", database) == "t"

@@ -78,9 +78,7 @@ class Sample:
                 log = stack.enter_context(node.with_suffix(".log").open("a"))
                 command = Cluster.binary, "start", "--config", configuration, "--data-dir", node
                 # Stored backup schedules write below the working directory.
-                process = subprocess.Popen(
-                    command, cwd=home, env=ENVIRONMENT | settings, stdout=log, stderr=log
-                )
+                process = subprocess.Popen(command, cwd=home, env=ENVIRONMENT | settings, stdout=log, stderr=log)
                 stack.enter_context(process)
                 stack.callback(process.kill)
             yield
