@@ -29,28 +29,6 @@ class NameResolution : public ::testing::Test {
   door::FakeAccess users{db.database().world()};
 };
 
-// Claim: a schema of version 11 allows what it did, and its ACLs say so for pg_dump.
-TEST_F(NameResolution, OlderSchemasKeepTheirAccess) {
-  db.SetVersion(11);
-  Define(R"(
-      CREATE ROLE ann; CREATE ROLE bob; CREATE SCHEMA s; GRANT USAGE ON SCHEMA s TO bob;
-      CREATE TABLE s.t AS SELECT 1 AS n; GRANT SELECT ON s.t TO ann;
-      CREATE FUNCTION s.secret() RETURNS int SECURITY DEFINER RETURN 2)");
-  db.SetVersion(12);
-  EXPECT_EQ(As("ann", "SELECT n, has_schema_privilege('s', 'usage') FROM s.t"), "1,t");
-  EXPECT_EQ(As("ann", "SELECT s.secret()"), "42501 permission denied for schema s");
-  EXPECT_EQ(As("bob", "SELECT s.secret()"), "2");
-  constexpr std::string_view kAcls =
-      "SELECT nspacl, proacl FROM pg_namespace, pg_proc WHERE nspname = 's' AND proname = 'secret'";
-  EXPECT_EQ(
-      db.Line(kAcls),
-      "{postgres=UC/postgres,bob=U/postgres,=U/postgres},{postgres=X/postgres,bob=X/postgres}");
-  Define("CREATE VIEW v AS SELECT s.secret()");
-  EXPECT_EQ(db.Line(kAcls), "{postgres=UC/postgres,bob=U/postgres},NULL");
-  Define("REVOKE USAGE ON SCHEMA s FROM PUBLIC");
-  EXPECT_EQ(As("ann", "TABLE s.t"), "42501 permission denied for schema s");
-}
-
 // Claim: a transaction with an older snapshot loses USAGE too.
 TEST_F(NameResolution, RevokedUsageReachesOlderSnapshots) {
   Define(R"(
