@@ -13,6 +13,7 @@
 #include "sql/catalog/extension_members.h"
 #include "sql/catalog/insert_log.h"
 #include "sql/catalog/layout.h"
+#include "sql/catalog/old_definitions.h"
 #include "sql/types/enums.h"
 
 namespace coterie::cli {
@@ -25,6 +26,11 @@ std::unexpected<Error> CannotRestoreTable(std::string why) {
 }
 
 /// What decides the values and keys that are stored by means of it.
+/// One that the migration has begun is a part of its table, and the target's migration goes on.
+bool IsUnfinishedIndex(const catalog::Index& index) {
+  return sql::IsBuilding(index) && index.migration() == catalog::Index::NOT_MIGRATING;
+}
+
 std::string DefinitionOfObject(const catalog::Object& object) {
   catalog::Object out = object;
   out.clear_oid();
@@ -66,12 +72,11 @@ class SqlTablePlanner {
     }
     if (target_.tables().size() + storages_.size() > sql::kRelationsMax)
       return CannotRestoreTable("The database has too many relations.");
-    if (target_.version() == 0) target_.SetPostgresWords(source_.has_postgres_words());
-    if (target_.has_postgres_words() != source_.has_postgres_words()) {
+    if (target_.version() == 0) target_.SetPostgresWords(true);
+    if (!source_.has_postgres_words()) {
       plan_.notes +=
           "Warning: the table's database had other word boundaries at some rare characters. If the "
-          "table uses text search or pg_trgm, recompute its tsvector and tsquery values, and "
-          "create those indexes again.\n";
+          "table has tsvector or tsquery values, recompute them.\n";
     }
     target_.NextVersion();
     // A definition can name any table of the tree, so all get their oids first.
@@ -507,7 +512,7 @@ class SqlTablePlanner {
   Status MapIndexes(const sql::Table& old, catalog::Relation* table) {
     table->clear_indexes();
     for (const catalog::Index& before : old.stored.indexes()) {
-      if (sql::IsBuilding(before)) {
+      if (IsUnfinishedIndex(before)) {
         plan_.notes += fmt::format("Left out the index {}, which was still being built.\n",
                                    sql::Quoted(before.name()));
         continue;
@@ -519,6 +524,9 @@ class SqlTablePlanner {
       index.set_name(FreeName(table->schema(), before.name(), old));
       index.set_storage(before.primary() ? table->storage()
                                          : storages_.at(sql::StorageKey(before.storage())));
+      // The migration then rebuilds it.
+      if (!source_.has_postgres_words() && index.has_bindings() && sql::DependsOnWords(index))
+        index.mutable_bindings()->set_exact_text_rules(false);
       if (index.has_bindings()) COT_TRY(MapBindings(index.mutable_bindings()));
       for (catalog::IndexPart& part : *index.mutable_parts()) COT_TRY(MapIndexPart(&part));
     }
@@ -616,7 +624,7 @@ class SqlTablePlanner {
 std::vector<std::string> StoragePrefixesOf(const sql::Catalog& source, const sql::Table& table) {
   std::vector<std::string> prefixes{table.prefix};
   for (const catalog::Index& index : table.stored.indexes()) {
-    if (!index.primary() && !sql::IsBuilding(index))
+    if (!index.primary() && !IsUnfinishedIndex(index))
       prefixes.push_back(sql::StorageKey(index.storage()));
   }
   for (const sql::TablePtr& sequence : sql::SequencesOf(source, table.oid()))

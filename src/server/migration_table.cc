@@ -6,6 +6,7 @@
 #include "keyspace/files.h"
 #include "service/files/bucket_migrations.h"
 #include "service/migration/withdrawn_settings.h"
+#include "sql/upgrade/definitions.h"
 #include "sql/upgrade/grants.h"
 
 namespace coterie::server {
@@ -34,6 +35,7 @@ std::vector<node::Migration> MigrationTable(files::Service* files,
       {.name = "bucket notifications",
        .applies_to = IsFileMetadata,
        .step = on_files(files::MigrateBucketNotifications)},
+      sql::DatabaseMigration("SQL definitions", databases, sql::MigrateDefinitions),
   };
 }
 

@@ -395,6 +395,10 @@ void Server::Parts::MakeDoors() {
                      },
                  .doors = doors.all()});
   doors.Make(*offered);
+  for (const auto& door : doors.all()) {
+    if (sql::Server* const server = door->sql_server())
+      server->OnMigrationWanted([this](const std::string& name) { migrations->Request(name); });
+  }
 }
 
 /// What engines and peers need is theirs; clients have the rest.

@@ -11,7 +11,7 @@ coterie_test(sql_test
           large_catalog_test.cc large_work_test.cc locking_test.cc mutants_test.cc node_memory_test.cc operators_test.cc partitions_test.cc
           recheck_test.cc request_test.cc resolver_test.cc results_test.cc routines_test.cc script_test.cc security_test.cc sharing_test.cc since_test.cc snapshots_test.cc sort_and_join_test.cc sql_test.cc text_search_test.cc
           text_rules_test.cc user_types_test.cc write_path_test.cc activity/activity_test.cc catalog/persistent_map_test.cc plpgsql/plpgsql_test.cc rewrite/rules_test.cc
-          effects/consumed_offsets_test.cc index_entries_test.cc row_version_test.cc table_locks_test.cc stats/statistics_test.cc views/inline_views_test.cc views/live_test.cc views/views_test.cc
-  DEPS coterie_sql coterie_sql_testing)
+          effects/consumed_offsets_test.cc index_entries_test.cc row_version_test.cc table_locks_test.cc stats/statistics_test.cc upgrade/definitions_test.cc views/inline_views_test.cc views/live_test.cc views/views_test.cc
+  DEPS coterie_sql coterie_sql_testing coterie_sql_upgrade)
 add_test(NAME sql_scripts_peer_test COMMAND ${CMAKE_SOURCE_DIR}/test/sql/peer)
 set_tests_properties(sql_scripts_peer_test PROPERTIES TIMEOUT 600)

@@ -9,6 +9,7 @@
 
 #include "base/feature.h"
 #include "sql/testing/bed.h"
+#include "sql/testing/old_catalog.h"
 #include "sql/types/extensions/extension.h"
 
 namespace coterie::sql {
@@ -31,7 +32,6 @@ TEST(Extensions, KeepTheOidsOfTheirMembers) {
 // were when it had only gen_random_uuid.
 TEST(Extensions, YieldToUsersFunctions) {
   testing::Bed db;
-  db.SetVersion(11);
   const auto create = [&db](std::string_view signature) {
     return db.Ask(fmt::format("CREATE FUNCTION {} RETURNS text RETURN 'own'", signature)).state;
   };
@@ -39,7 +39,7 @@ TEST(Extensions, YieldToUsersFunctions) {
   ASSERT_EQ(db.Ask("CREATE EXTENSION pgcrypto").state, "");
   EXPECT_EQ(db.Ask("DROP FUNCTION IF EXISTS crypt").state, "2BP01");
   ASSERT_EQ(create("crypt(varchar, varchar)"), "");
-  db.SetVersion(12);
+  testing::AgeCatalog(db, 11);
   ASSERT_EQ(create("gen_salt(text)"), "");
   ASSERT_EQ(create("similarity(text, text)"), "");
   EXPECT_EQ(db.Line("SELECT digest('a', 'md5'), crypt('a', 'b'::text), gen_salt('bf'),"
@@ -59,17 +59,15 @@ TEST(NewBuiltIns, YieldToUsersSubstitutes) {
       {"txid_current()", "txid_current()"},
       {"daterange(date, date)", "daterange('2020-01-01', '2020-01-02')"}};
   for (const auto& [signature, call] : substitutes) {
-    db.SetVersion(11);
     ASSERT_EQ(db.Ask(fmt::format("CREATE FUNCTION {} RETURNS text RETURN 'own'", signature)).error,
               "");
-    db.SetVersion(12);
+    testing::AgeCatalog(db, 11);
     EXPECT_EQ(db.Line(fmt::format("SELECT {}", call)), "own") << call;
     EXPECT_EQ(db.Line(fmt::format("SELECT * FROM {}", call)), "own") << call;
   }
   EXPECT_EQ(db.Line("SELECT pg_typeof(pg_catalog.hashtext('a'))"), "integer");
-  db.SetVersion(11);
   ASSERT_EQ(db.Ask("CREATE VIEW pg_available_extensions AS SELECT 'own'::text AS name").error, "");
-  db.SetVersion(12);
+  testing::AgeCatalog(db, 11);
   EXPECT_EQ(db.Line("TABLE pg_available_extensions"), "own");
   EXPECT_EQ(db.Line("SELECT name FROM pg_catalog.pg_available_extensions WHERE name = 'ltree'"),
             "ltree");

@@ -15,13 +15,11 @@ namespace {
 /// shifted(v) is declared immutable, but adds a setting to its argument.
 class DriftingTable {
  public:
-  DriftingTable(std::uint32_t version, std::string_view index) {
-    db.SetVersion(version);
+  explicit DriftingTable(std::string_view index) {
     Run("CREATE TABLE t (id int PRIMARY KEY, v int, w int); SET enable_seqscan = off;"
         "CREATE FUNCTION shifted(int) RETURNS int IMMUTABLE LANGUAGE plpgsql AS "
         "$$BEGIN RETURN $1 + current_setting('my.shift')::int; END$$");
     Run(index);
-    db.SetVersion(12);
     Run("CREATE EXTENSION amcheck");
   }
   std::string With(std::uint64_t shift, std::string_view text) {
@@ -69,7 +67,7 @@ class IndexEntries : public ::testing::Test {
         "UPDATE t SET id = {1} WHERE id = {0}",
         "DELETE FROM t WHERE id > {0} AND v > {1}",
         "MERGE INTO t USING (SELECT) s ON id = {0} WHEN MATCHED THEN UPDATE SET v = {1}"};
-    DriftingTable t(12, index);
+    DriftingTable t(index);
     Random random(seed);
     for (int step = 0; step < 50; ++step) {
       const std::uint64_t id = random.Next() % 20, value = random.Next() % 20;
@@ -97,21 +95,20 @@ TEST_F(IndexEntries, FollowTheirRows) {
   }
 }
 
-// Claim: only an index that can drift has value records, and none before version 12.
+// Claim: only an index that can drift has value records.
 TEST_F(IndexEntries, AreRecordedOnlyWhereNeeded) {
-  const auto keys_of_a_row = [](std::uint32_t version, std::string_view index) {
-    DriftingTable t(version, index);
+  const auto keys_of_a_row = [](std::string_view index) {
+    DriftingTable t(index);
     t.Run("INSERT INTO t VALUES (1, 1, 1)");
     return t.db.ranges().CountOf(t.IndexPrefix());
   };
-  EXPECT_EQ(keys_of_a_row(12, "CREATE INDEX CONCURRENTLY i ON t (v)"), 1U);
-  EXPECT_EQ(keys_of_a_row(12, "CREATE INDEX i ON t (lower(v::text)) WHERE w IN (1, 2)"), 1U);
-  EXPECT_EQ(keys_of_a_row(11, kBtree), 1U);
-  EXPECT_EQ(keys_of_a_row(12, kBtree), 2U);
+  EXPECT_EQ(keys_of_a_row("CREATE INDEX CONCURRENTLY i ON t (v)"), 1U);
+  EXPECT_EQ(keys_of_a_row("CREATE INDEX i ON t (lower(v::text)) WHERE w IN (1, 2)"), 1U);
+  EXPECT_EQ(keys_of_a_row(kBtree), 2U);
 }
 
 TEST_F(IndexEntries, RecordsAreReadInBatches) {
-  DriftingTable t(12, kBtree);
+  DriftingTable t(kBtree);
   t.Run("INSERT INTO t SELECT g, g, 0 FROM generate_series(1, 200) g");
   const std::size_t before = t.db.ranges().scans;
   t.Run("DELETE FROM t WHERE w = 0");
@@ -120,7 +117,7 @@ TEST_F(IndexEntries, RecordsAreReadInBatches) {
 
 // Claim: after a lock wait, a writer removes the entries that the other transaction has written.
 TEST_F(IndexEntries, FollowARowThatWasWaitedFor) {
-  DriftingTable t(12, kUnique);
+  DriftingTable t(kUnique);
   t.Run("INSERT INTO t VALUES (1, 1, 0), (2, 2, 0)");
   t.Run("BEGIN; UPDATE t SET v = 5 WHERE id = 2", 100);
   const auto other = t.db.ConnectElsewhere();
@@ -132,93 +129,11 @@ TEST_F(IndexEntries, FollowARowThatWasWaitedFor) {
   EXPECT_EQ(t.db.ranges().CountOf(t.IndexPrefix()), 0U);
 }
 
-// Claim: the stale entries of an older index show no deleted or outdated row, and no row twice.
-TEST_F(IndexEntries, OfOlderIndexesAreCheckedByScans) {
-  const struct {
-    std::string_view index, query, rows;
-  } cases[] = {
-      {kBtree, "SELECT id FROM t WHERE shifted(v) < 10", "4"},
-      {kBtree, "SELECT count(*) FROM t WHERE shifted(v) > (SELECT 0)", "3"},
-      {kUnique, "SELECT id FROM t, (VALUES (1), (2), (4), (4)) s (n) WHERE shifted(v) = n", "4;4"},
-      {kPartial, "SELECT v FROM t WHERE shifted(v) < 20 AND v > 0", "4"},
-      {kInverted, "SELECT id FROM t WHERE ARRAY[shifted(v), w] && '{1,2,3,4}'", "4"}};
-  for (const auto& one : cases) {
-    SCOPED_TRACE(one.query);
-    DriftingTable t(11, one.index);
-    t.Run("INSERT INTO t SELECT g, g, 0 FROM generate_series(1, 4) g; SET enable_hashjoin = off");
-    t.Run("DELETE FROM t WHERE id = 1; UPDATE t SET v = v + 50 WHERE id < 4", 100);
-    t.Run("UPDATE t SET v = 60 WHERE id = 3");
-    EXPECT_EQ(t.With(0, one.query), one.rows);
-    active_mutant = Mutant::kTrustsOldEntries;
-    EXPECT_NE(t.With(0, fmt::format("{} LIMIT ALL", one.query)), one.rows);
-    active_mutant = Mutant::kNone;
-    EXPECT_TRUE(t.Check().starts_with("XX00"));
-    t.Run("REINDEX INDEX CONCURRENTLY i");
-    t.Run("DELETE FROM t WHERE id = 4", 100);
-    EXPECT_EQ(t.Check(), "");
-  }
-}
-
-TEST_F(IndexEntries, OfOlderIndexesWarnOfAnUncertainOrder) {
-  DriftingTable t(11, kBtree);
-  const auto warnings_after = [&t](std::string_view change, std::uint64_t shift) {
-    t.Run(change, shift);
-    t.db.session().TakeTold();
-    t.With(0, "SELECT id FROM t WHERE shifted(v) > 0 ORDER BY shifted(v)");
-    return t.db.session().TakeTold().notices.size();
-  };
-  EXPECT_EQ(warnings_after("INSERT INTO t VALUES (1, 1, 0), (2, 2, 0), (3, 3, 0)", 0), 0U);
-  EXPECT_EQ(warnings_after("UPDATE t SET v = 9 WHERE id < 3", 100), 1U);
-  EXPECT_EQ(warnings_after("REINDEX INDEX i", 0), 0U);
-}
-
-// Claim: an older index that depends on the time zone rules never answers without its rows.
-TEST_F(IndexEntries, OfOlderIndexesOnTimeZonesAreChecked) {
-  DriftingTable t(11, "CREATE INDEX i ON t (timezone('Asia/Tokyo', to_timestamp(v))) INCLUDE (v)");
-  constexpr std::string_view kPlan =
-      "EXPLAIN SELECT v FROM t WHERE timezone('Asia/Tokyo', to_timestamp(v)) = '2020-01-01'";
-  EXPECT_TRUE(t.With(0, kPlan).contains("Index Scan"));
-  t.Run("REINDEX INDEX i");
-  EXPECT_TRUE(t.With(0, kPlan).contains("Index Only Scan"));
-}
-
-TEST_F(IndexEntries, OfOlderIndexesKeepNoKeyTaken) {
-  for (const std::string_view index : {kUnique, kPartial, kExclusion}) {
-    for (const std::string_view begin :
-         {"SELECT", "BEGIN", "BEGIN ISOLATION LEVEL REPEATABLE READ"}) {
-      SCOPED_TRACE(fmt::format("{}; {}", index, begin));
-      DriftingTable t(11, index);
-      t.Run("INSERT INTO t SELECT g, g, 0 FROM generate_series(1, 7) g");
-      t.Run("DELETE FROM t WHERE id < 5; UPDATE t SET v = v + 50 WHERE id < 7", 100);
-      t.Run(begin);
-      t.Run("INSERT INTO t VALUES (1, 1, 0), (15, 5, 0)");
-      t.Run("INSERT INTO t VALUES (12, 2, 0), (13, 3, 0), (17, 7, 0) ON CONFLICT DO NOTHING");
-      t.Run("UPDATE t SET v = 4 WHERE id = 5");
-      t.Run("UPDATE t SET v = 6 WHERE id = 6");
-      t.Run("COMMIT");
-      EXPECT_EQ(t.With(0, "SELECT id FROM t ORDER BY v"), "1;12;13;5;15;6;7");
-      EXPECT_EQ(
-          t.With(0, "INSERT INTO t SELECT -id, v, 0 FROM t ON CONFLICT DO NOTHING RETURNING v"),
-          "");
-    }
-  }
-}
-
-TEST_F(IndexEntries, OfOtherRowsStay) {
-  for (const Mutant mutant : {Mutant::kNone, Mutant::kRemovesOthersEntry}) {
-    active_mutant = mutant;
-    DriftingTable t(11, kUnique);
-    t.Run("INSERT INTO t VALUES (1, 1, 0), (2, 2, 0)");
-    t.Run("DELETE FROM t WHERE id = 1", 1);
-    EXPECT_EQ(t.With(1, "INSERT INTO t VALUES (3, 1, 0)"), mutant == Mutant::kNone ? "23505" : "");
-  }
-}
-
 // Claim: amcheck notices the loss or change of any key of an index, and any further key.
 TEST_F(IndexEntries, AmcheckFindsEachDamage) {
   for (const std::string_view index :
        {std::string_view("CREATE INDEX i ON t (v DESC)"), kPartial, kInverted, kExclusion}) {
-    DriftingTable t(12, index);
+    DriftingTable t(index);
     t.Run("INSERT INTO t VALUES (1, 1, 0), (2, 2, 0)");
     const auto exchange = [&t](const std::string& key, const std::optional<std::string>& value) {
       Work work(t.db.database());
@@ -246,7 +161,7 @@ TEST_F(IndexEntries, AmcheckFindsEachDamage) {
 }
 
 TEST_F(IndexEntries, AmcheckKeepsTheCallersSettings) {
-  DriftingTable t(12, kBtree);
+  DriftingTable t(kBtree);
   t.Run(
       "INSERT INTO t VALUES (1, 1, 0); CREATE OR REPLACE FUNCTION shifted(int) RETURNS int "
       "IMMUTABLE LANGUAGE plpgsql AS $$BEGIN RETURN set_config('my.shift', '1', false); END$$");

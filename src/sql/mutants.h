@@ -80,9 +80,7 @@ enum class Mutant {
   kUnreadKeysAreAbsent,  ///< a row is dropped for a key whose entries were not read that far
   kEntriesStayBehind,    ///< a row's inverted entries keep its old primary key
   kEntriesOfOldTime,  ///< an insert that has waited for its key conflicts on its inverted entries
-  kRecomputesOldEntries,  ///< the entries to remove are computed from the row again
-  kTrustsOldEntries,      ///< a scan does not compare the entries of an older index with their rows
-  kRemovesOthersEntry,    ///< a row removes the unique entry that it computes, whoever has it
+  kRecomputesOldEntries,   ///< the entries to remove are computed from the row again
   kExclusionWithoutLocks,  ///< an exclusion check takes no locks
   kExclusionInSnapshot,    ///< an exclusion check reads only its statement's snapshot
 

@@ -5,6 +5,7 @@
 
 #include "door/common/testing/fake_access.h"
 #include "sql/testing/bed.h"
+#include "sql/testing/old_catalog.h"
 #include "sql/testing/rewrite_relation.h"
 
 namespace coterie::sql {
@@ -41,47 +42,10 @@ TEST_F(NameResolution, RevokedUsageReachesOlderSnapshots) {
   EXPECT_EQ(db.Line(*reader, "TABLE s.t"), "42501 permission denied for schema s");
 }
 
-// Claim: statements respect a column's schema at once. No definition does until all nodes can, and
-// those of earlier releases keep their meaning.
-TEST_F(NameResolution, SchemasOfColumnsInDefinitionsWaitForTheUpgrade) {
-  db.SetVersion(11);
-  Define(R"(
-      CREATE SCHEMA a; CREATE TABLE a.t AS SELECT 1 AS n; CREATE TABLE t AS SELECT 2 AS n;
-      CREATE VIEW plain AS SELECT a.t.n FROM a.t)");
-  const std::string query = "SELECT (SELECT public.t.n FROM a.t) FROM t";
-  EXPECT_EQ(db.Line(query), "2");
-  EXPECT_EQ(db.Ask("CREATE VIEW v AS " + query).state, "0A000");
-  EXPECT_EQ(db.Ask("CREATE VIEW v AS SELECT 1 FROM a.t, t").state, "0A000");
-  db.SetVersion(12);
-  Define("CREATE VIEW v AS " + query);
-  EXPECT_EQ(db.Line("SELECT * FROM plain, v"), "1,2");
-  testing::RewriteRelation(
-      db, "v", [](catalog::Relation& view) { view.mutable_bindings()->clear_exact_names(); });
-  EXPECT_EQ(db.Line("TABLE v"), "1");
-  Define("ALTER SCHEMA a RENAME TO b");
-  for (const std::string_view view : {"plain", "v"})
-    EXPECT_EQ(db.Line(db.Line(fmt::format("SELECT pg_get_viewdef('{}')", view))), "1") << view;
-}
-
-// Claim: a definition of version 11 keeps the built-in operator in IN.
-TEST_F(NameResolution, OlderDefinitionsKeepTheirOperators) {
-  db.SetVersion(11);
-  Define(R"(
-      CREATE FUNCTION yes(varchar, varchar) RETURNS bool RETURN true;
-      CREATE OPERATOR = (LEFTARG = varchar, RIGHTARG = varchar, FUNCTION = yes))");
-  const std::string query = "SELECT 'a'::varchar = 'b' AS one, 'a'::varchar IN ('b', 'c') AS two";
-  Define("CREATE VIEW older AS " + query);
-  EXPECT_TRUE(TakeNotices().contains("ignore operator public.="));
-  db.SetVersion(12);
-  Define("CREATE VIEW newer AS " + query);
-  EXPECT_EQ(db.Line("SET search_path = ''; SELECT * FROM public.older, public.newer"), "t,f,t,t");
-}
-
 // Claim: an older function that is renamed does not hide a built-in one.
 TEST_F(NameResolution, RenamedFunctionsFollowThePath) {
-  db.SetVersion(11);
   Define("CREATE FUNCTION f(text) RETURNS text RETURN 'own'");
-  db.SetVersion(12);
+  testing::AgeCatalog(db, 11);
   Define("ALTER FUNCTION f RENAME TO hashtext");
   EXPECT_EQ(db.Line("SELECT pg_typeof(hashtext('a')), public.hashtext('a')"), "integer,own");
 }

@@ -1,5 +1,4 @@
-// Results that test/sql cannot compare with PostgreSQL: those of statements that only earlier
-// releases accept, and those in a cluster of version 11.
+// Results that test/sql does not compare with PostgreSQL.
 #include <gtest/gtest.h>
 
 #include "sql/testing/bed.h"
@@ -23,12 +22,10 @@ TEST(Results, AReturnedValueThatFitsGetsItsColumnsScale) {
             "kg,1.50");
 }
 
-TEST(Results, SubstringWarnsOfUntypedPositions) {
+TEST(Results, SubstringReadsUntypedArgumentsAsAPattern) {
   testing::Bed db;
-  EXPECT_EQ(db.Line("SELECT substring('abcde', '2', 3)"), "bcd");
-  EXPECT_EQ(db.session().TakeTold().notices.size(), 0U);
-  EXPECT_EQ(db.Line("SELECT substring('abcde', '2', '3')"), "bcd");
-  EXPECT_FALSE(db.session().TakeTold().notices.empty());
+  EXPECT_EQ(db.Line("SELECT substring('abcde', '2', 3), substring('abcde', '2', '3') IS NULL"),
+            "bcd,t");
 }
 
 std::size_t WarningsOfStatement(testing::Bed& db, std::string_view text) {
@@ -68,23 +65,6 @@ TEST(Results, ATemporaryTableThatMissesARewriteWarns) {
     ASSERT_EQ(db.Ask(*other, change).error, "");
     EXPECT_EQ(WarningsOfStatement(db, "TABLE t"), warnings) << change;
   }
-}
-
-TEST(Results, AnOlderIndexKeepsTheOutputFormOfABoolean) {
-  testing::Bed db;
-  db.SetVersion(11);
-  ASSERT_EQ(db.Ask("CREATE TABLE t (a text, b bool, old text GENERATED ALWAYS AS (a || b) STORED);"
-                   "CREATE UNIQUE INDEX ON t ((a || b)); INSERT INTO t VALUES ('is ', true)")
-                .error,
-            "");
-  db.SetVersion(12);
-  EXPECT_EQ(db.Line("INSERT INTO t VALUES ('is ', true), ('is ', false) ON CONFLICT ((a || b)) DO "
-                    "NOTHING RETURNING old"),
-            "is f");
-  EXPECT_EQ(db.Line("SELECT old FROM t WHERE a || b = 'is true'"), "is t");
-  EXPECT_EQ(db.Line("SELECT kind FROM coterie_outdated_objects WHERE reason = 'conversion to text' "
-                    "ORDER BY 1"),
-            "generated column;index");
 }
 
 }  // namespace

@@ -2,6 +2,7 @@
 
 #include <fmt/format.h>
 
+#include <chrono>
 #include <utility>
 
 #include "keyspace/staging.h"
@@ -11,6 +12,10 @@ namespace {
 
 /// No event tells the first reactor of an election. The check reads only this node's memory.
 constexpr Duration kMigrationLeaderCheck = 1s;
+/// After a pass that has left objects, so that the condition ends once the user has repaired them.
+constexpr Duration kMigrationRepeat = std::chrono::minutes(5);
+/// The same if a client asks for it.
+constexpr Duration kRequestedMigrationRepeat = 5s;
 
 }  // namespace
 
@@ -50,10 +55,34 @@ bool Migrations::RunsHere(const placement::Keyspace& keyspace) const {
   const Directory& directory = shards_.directory();
   const ShardId first = keyspace.shards.front().id;
   // With a replica here, the method does not matter.
-  return shards_.HasReplica(first) &&
-         shards_.LeaderOf(first, Method::kRange).node == directory.self() &&
+  const bool leads =
+      shards_.HasReplica(first) && shards_.LeaderOf(first, Method::kRange).node == directory.self();
+  return (leads || requested_.contains(keyspace.promise.name)) &&
          !keyspace::IsStaged(keyspace.promise.name) &&
          !directory.control().IsBeingRestored(keyspace.promise.name);
+}
+
+bool Migrations::IsDueAgain(const Pass& pass) const {
+  if (pass.current < pass.migrations.size()) return false;
+  const bool is_requested = requested_.contains(pass.keyspace);
+  if (pass.unconverted == 0) return is_requested;
+  return world_.Now() - pass.ended_at >=
+         (is_requested ? kRequestedMigrationRepeat : kMigrationRepeat);
+}
+
+void Migrations::End(Pass* pass) {
+  pass->ended_at = world_.Now();
+  requested_.erase(pass->keyspace);
+  if (pass->converted > 0) {
+    world_.log().Info("migration", "{}: converted {} objects of an earlier release", pass->keyspace,
+                      pass->converted);
+  }
+  if (pass->unconverted == 0) {
+    world_.Clear(ConditionKind::kOutdatedObjects, pass->keyspace);
+  } else {
+    world_.Raise(ConditionKind::kOutdatedObjects, pass->keyspace,
+                 fmt::format("{} objects need attention", pass->unconverted));
+  }
 }
 
 void Migrations::Reconcile() {
@@ -67,12 +96,13 @@ void Migrations::Reconcile() {
     }
     if (migrations.empty() || !RunsHere(keyspace)) continue;
     const ShardId first = keyspace.shards.front().id;
-    const Trigger trigger{.first_shard = first,
-                          .term = shards_.LeaderOf(first, Method::kRange).term,
-                          .active_version = map->active_version,
-                          .restarts = restarts_};
+    const Trigger trigger{
+        .first_shard = first,
+        .term = shards_.HasReplica(first) ? shards_.LeaderOf(first, Method::kRange).term : Term(),
+        .active_version = map->active_version,
+        .restarts = restarts_};
     if (const auto old = before.find(name);
-        old != before.end() && old->second->trigger == trigger) {
+        old != before.end() && old->second->trigger == trigger && !IsDueAgain(*old->second)) {
       passes_.insert(*old);
       continue;
     }
@@ -83,6 +113,9 @@ void Migrations::Reconcile() {
                           .subject = fmt::format("migration of {}", name)};
     scope_.Spawn(runtime::RunJob(&world_, std::move(spec), [this, pass] { return Step(pass); }));
   }
+  for (const auto& [name, pass] : before) {
+    if (!passes_.contains(name)) world_.Clear(ConditionKind::kOutdatedObjects, name);
+  }
 }
 
 runtime::Task<Result<runtime::JobStep>> Migrations::Step(std::shared_ptr<Pass> pass) {
@@ -92,13 +125,11 @@ runtime::Task<Result<runtime::JobStep>> Migrations::Step(std::shared_ptr<Pass> p
   const Migration& migration = *pass->migrations[pass->current];
   COT_CO_ASSIGN(MigrationStep step, co_await migration.step(pass->keyspace, pass->from));
   pass->converted += step.converted;
+  pass->unconverted += step.unconverted;
   pass->from = std::move(step.next);
   ++pass->steps;
   if (pass->from.empty()) ++pass->current;
-  if (pass->current == pass->migrations.size() && pass->converted > 0) {
-    world_.log().Info("migration", "{}: converted {} objects of an earlier release", pass->keyspace,
-                      pass->converted);
-  }
+  if (pass->current == pass->migrations.size()) End(pass.get());
   // `from` is a key, which a position must not show.
   co_return runtime::JobStep::Continue(
       {.done = step.converted,

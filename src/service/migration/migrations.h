@@ -4,6 +4,7 @@
 #include <functional>
 #include <map>
 #include <memory>
+#include <set>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -20,6 +21,8 @@ namespace coterie::node {
 struct MigrationStep {
   std::uint64_t converted = 0;  ///< objects
   std::string next{};           ///< where the next step begins; "": this was the last
+  /// Objects that it had to leave. They raise a condition, and the pass is repeated now and then.
+  std::uint64_t unconverted = 0;
 };
 
 /// Converts what an earlier release has stored. Nothing records that it has run, since a restore
@@ -51,6 +54,9 @@ class Migrations {
 
   /// Begins new passes, because a restore may have brought old objects or users.
   void Restart();
+  /// Begins a pass of the keyspace soon, because a client waits for it. That happens here even if
+  /// another node leads the keyspace, since that one may run the previous release.
+  void Request(const std::string& keyspace) { requested_.insert(keyspace); }
   /// The passes that have not ended, including those that were only due.
   std::vector<MigrationProgress> Pending();
 
@@ -71,11 +77,15 @@ class Migrations {
     std::string from{};
     std::uint64_t steps = 0;
     std::uint64_t converted = 0;
+    std::uint64_t unconverted = 0;
+    Instant ended_at{};
   };
 
   runtime::Task<void> FollowLeaders();
   void Reconcile();
   bool RunsHere(const placement::Keyspace& keyspace) const;
+  bool IsDueAgain(const Pass& pass) const;
+  void End(Pass* pass);
   runtime::Task<Result<runtime::JobStep>> Step(std::shared_ptr<Pass> pass);
 
   runtime::World& world_;
@@ -84,6 +94,7 @@ class Migrations {
   bool started_ = false;
   std::uint64_t restarts_ = 0;
   std::map<std::string, std::shared_ptr<Pass>> passes_;  // the latest of each keyspace
+  std::set<std::string> requested_;                      // until their next pass ends
   runtime::Scope scope_;
 };
 

@@ -63,16 +63,13 @@ class Binder {
 
   // For statements about the catalog.
 
-  /// False: IN and USING resolve mixed types as before format version 11. The stored keys and rows
-  /// of an older definition depend on that.
-  void SetCommonTypes(bool on) { common_types_ = on; }
-  /// COLLATE then has no effect, and takes only the collations that sort by bytes.
-  void IgnoreCollate() { ignores_collate_ = true; }
+  const Catalog& objects() const { return *session_.catalog; }
   /// An expression without columns, as a value to be stored in a column of the type.
   SqlResult<ExprPtr> BindDefault(const Node* expression, const catalog::Column& column);
   /// The same, from the catalog. Null: the column has none.
   SqlResult<ExprPtr> DefaultOf(const Table& table, int column);
-  /// What goes with a table's rows; checks that its expressions can be read.
+  /// What goes with a table's rows; checks that its expressions can be read. Error also: 40001, the
+  /// migration has to rebuild something that depends on them first.
   SqlResult<TableRulesPtr> RulesOf(const TablePtr& table);
   using TypeRef = sql::TypeRef;
   /// Errors: 42704, 0A000.
@@ -97,10 +94,9 @@ class Binder {
                                   Privileges needed = privilege::kInsert);
   /// Columns by their names; none: all. Errors: 42703, 42701.
   SqlResult<std::vector<int>> ColumnsOf(Nodes names, const Table& table);
-  /// An expression over a row of the table; `type` 0: whatever it is of. `common_types`: see
-  /// SetCommonTypes.
+  /// An expression over a row of the table; `type` 0: whatever it is of.
   SqlResult<ExprPtr> BindOver(const TablePtr& table, const std::string& text, Oid type,
-                              std::int32_t modifier = -1, bool common_types = true);
+                              std::int32_t modifier = -1);
   /// One that rests on nothing; `type` 0: whatever it is of.
   SqlResult<ExprPtr> BindAlone(const Node* expression, Oid type);
   /// The same, but a literal stays without a type. Subqueries, aggregates and set-returning calls
@@ -530,7 +526,7 @@ class Binder {
   /// Rows of values. Requires: there is one, and all have the same types.
   logical::Query ValuesOf(std::vector<Exprs> rows);
 
-  /// Whether it binds a stored definition, which must work as when a release accepted it.
+  /// Whether it binds a stored definition.
   bool IsStoredText() const { return view_schema_ != 0 || context_->names->bound() != nullptr; }
   /// Counts a step of work, so that a large statement is bound in turns (state/fiber.h).
   SqlStatus Step();
@@ -565,9 +561,7 @@ class Binder {
   std::size_t height_ = 0;     // of the tallest plan bound so far within the current query
   std::size_t queries_ = 0;    // bound so far, with those of views and functions
   std::size_t volatiles_ = 0;  // volatile calls and writes that were bound so far
-  bool common_types_ = true;
-  bool ignores_collate_ = false;
-  bool has_collate_ = false;  // it has bound a COLLATE clause
+  bool has_collate_ = false;   // it has bound a COLLATE clause
   Variables* variables_ = nullptr;
   std::vector<Oid> inlining_;  // the functions whose bodies it is within
   std::size_t inlined_ = 0;    // bodies that the statement has taken in so far

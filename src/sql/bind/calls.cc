@@ -35,39 +35,6 @@ bool IsLargeObjectFunction(std::string_view name) {
   return std::ranges::find(kNames, name) != std::end(kNames);
 }
 
-/// Whether the argument is a parameter after the word ESCAPE. The parse tree does not show that.
-bool IsEscapeParameter(const Expr& argument, std::string_view text) {
-  constexpr std::string_view kWord = "escape";
-  if (argument.kind != Kind::kParameter || argument.location < 0) return false;
-  text = text.substr(0, static_cast<std::size_t>(argument.location));
-  text = text.substr(0, text.find_last_not_of(" \t\r\n(") + 1);
-  const auto is_same = [](unsigned char a, unsigned char b) { return std::tolower(a) == b; };
-  return text.size() >= kWord.size() &&
-         std::ranges::equal(text.substr(text.size() - kWord.size()), kWord, is_same);
-}
-
-/// Earlier releases read the untyped arguments of substring(x, $1, $2) and substring(x, '2', '3')
-/// as positions, and programs and stored definitions rely on that. PostgreSQL reads them as a
-/// SIMILAR pattern, which gives NULL. Returns whether the result may differ for that reason.
-bool KeepSubstringPositions(std::span<const ExprPtr> arguments, std::string_view text,
-                            std::vector<Oid>* types) {
-  if (arguments.size() != 3 || IsEscapeParameter(*arguments[2], text)) return false;
-  const auto may_be_position = [&](std::size_t i) {
-    const Expr& one = *arguments[i];
-    if ((*types)[i] != type_oid::kUnknown) return false;
-    return one.kind != Kind::kConstant || one.value.is_null() ||
-           FromText(type_oid::kInt4, -1, one.value.text(), {}).has_value();
-  };
-  if (!may_be_position(1) || !may_be_position(2)) return false;
-  (*types)[1] = (*types)[2] = type_oid::kInt4;
-  const auto is_null = [](const ExprPtr& e) {
-    return e->kind == Kind::kConstant && e->value.is_null();
-  };
-  const Oid first = types->front();
-  return (first == type_oid::kUnknown || CategoryOf(first) == 'S') &&
-         std::ranges::none_of(arguments, is_null);
-}
-
 /// Error: 42809, the call has a clause that only an aggregate can have.
 SqlStatus CheckNoAggregateClauses(const PgQuery__FuncCall& call) {
   if (!call.agg_star && !call.agg_distinct && call.agg_filter == nullptr && call.n_agg_order == 0)
@@ -83,14 +50,6 @@ SqlResult<ExprPtr> Binder::BindFunction(std::string_view name, Exprs arguments, 
   if (session != nullptr) return session;
   std::vector<Oid> types;
   for (const ExprPtr& argument : arguments) types.push_back(TypeOf(*argument));
-  if (name == "substring" && KeepSubstringPositions(arguments, text_, &types) && !IsStoredText()) {
-    session_.Notice(
-        "WARNING",
-        {.state = "01000",
-         .message = "the untyped arguments of substring are read as positions",
-         .detail = "PostgreSQL reads them as a SIMILAR pattern and its escape character.",
-         .hint = "Cast one of them to integer or to text."});
-  }
   auto call = ResolveFunction(name, types, false, context_->names.get());
   if (auto of_catalog = ResolveCatalogSetFunction(name, types)) call = std::move(*of_catalog);
   if (!call) return std::unexpected(At(std::move(call.error()), location));
@@ -116,7 +75,7 @@ SqlResult<ExprPtr> Binder::BindResolved(FunctionCall call, Exprs arguments, int 
   out->modifier = RecordModifierOf(call);
   out->call = std::move(call);
   out->location = location;
-  if (common_types_) AddOperandTextCast(out.get(), context_->names.get());
+  AddOperandTextCast(out.get(), context_->names.get());
   if (!IsJsonRecordCall(*out)) return CollationBinder(*this).Apply(std::move(out));
   if (out->arguments[0]->type == out->type) out->modifier = out->arguments[0]->modifier;
   if (ReturnsSet(*out)) return out;

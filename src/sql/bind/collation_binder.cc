@@ -8,7 +8,6 @@
 #include "base/feature.h"
 #include "sql/bind/collated_calls.h"
 #include "sql/bind/routine_binder.h"
-#include "sql/bind/text_rules.h"
 #include "sql/guard.h"
 #include "sql/parse/fields.h"
 #include "sql/types/collation/citext_order.h"
@@ -84,18 +83,9 @@ bool IsComputedFromName(const Expr& e) {
 
 SqlResult<Oid> Binder::FindCollation(Nodes name, Oid type) {
   if (name.empty()) return CollationOfType(*session_.catalog, type);
-  const CatalogNames& names = *context_->names;
-  Oid collation = 0;
-  // Until format version 11, the collations that sort by bytes were accepted and had no effect.
-  if (ignores_collate_) {
-    COT_TRY(CheckCollation(name));
-  } else if (names.bound() == nullptr || names.bound()->collates()) {
-    std::vector<std::string> words;
-    for (const Node* node : name) words.emplace_back(WordOf(node));
-    COT_ASSIGN(collation, LookUpCollation(names, words));
-  } else {
-    COT_TRY(CheckCollation(name));
-  }
+  std::vector<std::string> words;
+  for (const Node* node : name) words.emplace_back(WordOf(node));
+  COT_ASSIGN(const Oid collation, LookUpCollation(*context_->names, words));
   if (type != 0 && !IsCollatable(type))
     return std::unexpected(At(RefuseUncollatable(type).error(), -1));
   COT_ASSIGN(const CollationRules rules, RulesOfCollation(*session_.catalog, collation));
@@ -142,10 +132,8 @@ SqlResult<Derivation> CollationBinder::Merge(Derivation a, Derivation b, bool co
 SqlResult<Derivation> CollationBinder::Derive(std::span<const ExprPtr> operands) const {
   const Derivation out = DerivationOf(operands);
   const auto is_of_name = [](const ExprPtr& one) { return IsComputedFromName(*one); };
-  if (out == Derivation() && std::ranges::any_of(operands, is_of_name) &&
-      !binder_.ignores_collate_ && !HasVersion11TextRules(binder_.session_)) {
+  if (out == Derivation() && std::ranges::any_of(operands, is_of_name))
     return Derivation::Implicit(kCCollation);
-  }
   if (out.strength != Strength::kExplicit) return out;
   for (const ExprPtr& operand : operands) {
     const SqlResult<Derivation> merged = Merge(out, DerivationOf(*operand), /*compares=*/false);
@@ -239,10 +227,7 @@ SqlResult<ExprPtr> CollationBinder::ApplyToComparison(ExprPtr e, std::string_vie
 Oid CollationBinder::CollationOf(const Expr& e) const {
   if (e.collation.oid != 0 || e.arguments.empty()) return e.collation.oid;
   const Oid collation = EffectiveCollation(e.collation, *e.arguments.front(), *e.arguments.back());
-  if (collation == kCCollation) {
-    // Until format version 12, a name had the default collation.
-    return binder_.ignores_collate_ || HasVersion11TextRules(binder_.session_) ? 0 : collation;
-  }
+  if (collation == kCCollation) return collation;
   return collation == 0 || IsSameLocale(LocaleOf(*binder_.session_.catalog), {}) ? 0 : collation;
 }
 

@@ -6,12 +6,10 @@
 #include <set>
 #include <utility>
 
-#include "sql/bind/text_rules.h"
 #include "sql/bind/write_binder.h"
 #include "sql/catalog/exclusion.h"
 #include "sql/logical/expressions.h"
 #include "sql/parse/fields.h"
-#include "sql/plan/ascii_case.h"
 #include "sql/plan/implication.h"
 #include "sql/types/arrays.h"
 #include "sql/types/names.h"
@@ -118,7 +116,6 @@ SqlStatus WriteBinder::FindArbiters(const PgQuery__InferClause& infer, InsertTar
   const logical::Scan& scan = *row_.scan;
   const ScopedAssign clause(level_.clause, "index expressions");
   WantedArbiter wanted;
-  WantedArbiter in_ascii, in_version_11;  // for indexes from before format versions 10 and 12
   for (const Node* node : COT_NODES(&infer, index_elems)) {
     const PgQuery__IndexElem& element = *node->index_elem;
     COT_ASSIGN(ExprPtr value, element.expr != nullptr ? binder_.Bind(element.expr)
@@ -130,32 +127,19 @@ SqlStatus WriteBinder::FindArbiters(const PgQuery__InferClause& infer, InsertTar
     const auto column =
         is_column ? static_cast<std::uint32_t>(value->place.slot - scan.first) + 1 : 0;
     wanted.parts.emplace(column, is_column ? "" : ArbiterKeyText(value));
-    in_ascii.parts.emplace(column, is_column ? "" : ArbiterKeyText(WithAsciiCase(value)));
-    in_version_11.parts.emplace(column,
-                                is_column ? "" : ArbiterKeyText(WithVersion11Patterns(value)));
   }
   if (infer.where_clause != nullptr) {
     COT_ASSIGN(ExprPtr which, binder_.BindBool(infer.where_clause, "WHERE"));
-    wanted.rows = in_ascii.rows = Conjuncts({&which, 1});
-    UseAsciiCase(in_ascii.rows);
-    for (const ExprPtr& one : wanted.rows) in_version_11.rows.push_back(WithVersion11Patterns(one));
+    wanted.rows = Conjuncts({&which, 1});
   }
   for (const catalog::Index& index : scan.table->stored.indexes()) {
     if ((!index.unique() && !index.deferrable()) || index.invalid() || IsExclusion(index)) continue;
     const auto form = scan.forms.find(index.oid());
-    const WantedArbiter& asked = !index.unicode_case()                 ? in_ascii
-                                 : index.bindings().exact_text_rules() ? wanted
-                                                                       : in_version_11;
-    if (asked.Matches(index, form == scan.forms.end() ? nullptr : &form->second))
+    if (wanted.Matches(index, form == scan.forms.end() ? nullptr : &form->second))
       plan->arbiters.push_back(&index);
   }
   if (!plan->arbiters.empty()) return {};
-  // An index from before format version 11 ignores the COLLATE clauses in its expressions, and
-  // one from before version 12 the collation of a name.
-  if (!binder_.ignores_collate_) {
-    const ScopedAssign ignores(binder_.ignores_collate_, true);
-    if (FindArbiters(infer, plan)) return {};
-  }
+  COT_TRY(binder_.RulesOf(scan.table));  // the index may only be waiting for the migration
   return Refuse(
       "42P10", "there is no unique or exclusion constraint matching the ON CONFLICT specification");
 }

@@ -5,7 +5,6 @@
 #include <utility>
 
 #include "sql/bind/no_parameters.h"
-#include "sql/bind/text_rules.h"
 #include "sql/bind/trace.h"
 #include "sql/bind/type_binders.h"
 #include "sql/catalog/collations.h"
@@ -148,7 +147,7 @@ SqlResult<ExprPtr> DomainBinder::BindCondition(const std::string& text, TypeRef 
   COT_TRY(RefuseParameters(inner));
   if (HasSubquery(**holds)) return Refuse("0A000", "cannot use subquery in check constraint");
   binder_.AddNeeds(inner);
-  return HasVersion11TextRules(binder_.session_) ? WithVersion11Patterns(*holds) : holds;
+  return holds;
 }
 
 SqlResult<ExprPtr> Binder::CheckInput(ExprPtr value) {

@@ -7,6 +7,7 @@
 #include "sql/bind/binder.h"
 #include "sql/bind/cluster_calls.h"
 #include "sql/bind/index_entry.h"
+#include "sql/bind/outdated.h"
 #include "sql/bind/routine_binder.h"
 #include "sql/bind/row_markers.h"
 #include "sql/bind/system_columns.h"
@@ -56,32 +57,15 @@ std::vector<std::string> CommonColumnNames(std::span<const VisibleColumn> visibl
   return names;
 }
 
-/// Whether it may use a built-in object whose columns or type have changed since version 10.
-bool MayUseChangedBuiltIns(const Table& view) {
+/// Some system tables have gained columns since version 10, and client addresses were text then.
+bool HasLostItsColumns(const Query& query, const Table& view) {
+  if (view.oid() < kFirstUserOid || view.stored.bindings().exact_text_rules()) return false;
   const std::string& text = view.stored.query();
-  if (text.contains("client_addr")) return true;
-  return text.contains('*') && (text.contains("information_schema") || text.contains("pg_stat"));
-}
-
-bool FitsStoredColumns(const Query& query, const Table& view) {
-  return std::ranges::equal(query.columns, view.types, {}, &Column::type);
-}
-
-/// Gives the system relation that was entered last the columns that it had in version 10: `*`
-/// leaves out the later ones, and an address is text.
-void UseColumnsOfVersion10(const Table& relation, QueryLevel* level) {
-  std::vector<VisibleColumn>& columns = level->sources.back().columns;
-  const std::span visible = std::span(level->visible).last(columns.size());
-  for (std::size_t i = 0; i < columns.size(); ++i) {
-    ExprPtr& value = columns[i].value;
-    columns[i].skipped_by_star = SinceOfColumn(relation, value->name) > kSinceBase;
-    if (relation.name() == "pg_stat_activity" && value->type == type_oid::kInet) {
-      value = Expr::Make(Expr::Kind::kCast, type_oid::kText, {value});
-      value->compared = type_oid::kInet;
-      value->context = CastContext::kExplicit;
-    }
-    visible[i] = columns[i];
-  }
+  const bool expands =
+      text.contains('*') && (text.contains("information_schema") || text.contains("pg_stat"));
+  if (expands && query.columns.size() != view.types.size()) return true;
+  return text.contains("client_addr") &&
+         !std::ranges::equal(query.columns, view.types, {}, &Column::type);
 }
 
 /// Leaves the unnamed columns of the view that was entered last only in its whole row.
@@ -253,15 +237,12 @@ SqlResult<FromItemPtr> Binder::BindTable(const PgQuery__RangeVar& name) {
   }
   if (table->kind() == 'c')
     return Refuse("42809", fmt::format("\"{}\" is a composite type", table->name()), name.location);
-  const bool as_version_10 = table->oid() < kFirstUserOid && !is_transition &&
-                             view_schema_ != kInformationSchema && !common_types_;
   if (table->kind() == 'v') {
     const char* const called = name.alias != nullptr ? name.alias->aliasname : name.relname;
     COT_ASSIGN(Query view, BindView(*table, level_->LockingOf(called)));
     COT_ASSIGN(FromItemPtr item, AddQuery(std::move(view), name.alias, name.relname, table->oid()));
     level_->sources.back().row_type = table->stored.row_type();
     HideLaterColumns(level_);
-    if (as_version_10) UseColumnsOfVersion10(*table, level_);
     COT_TRY(SecureItem(table, name, item.get()));
     return item;
   }
@@ -274,7 +255,6 @@ SqlResult<FromItemPtr> Binder::BindTable(const PgQuery__RangeVar& name) {
   IncludeDescendants(&source, name.inh && !is_transition);
   COT_TRY(Rename(&source, name.alias));
   COT_TRY(Enter(std::move(source)));
-  if (as_version_10) UseColumnsOfVersion10(*table, level_);
   if (!is_transition) COT_TRY(SecureItem(table, name, item.get()));
   return item;
 }
@@ -286,10 +266,9 @@ std::map<Oid, logical::IndexForm> IndexFormsOf(SessionState& session, const Tabl
     if (index.predicate().empty() && std::ranges::all_of(index.parts(), IsPlainIndexPart)) continue;
     if (IsBuilding(index)) continue;
     const auto entry = BindStoredIndex(session, table, index);
-    if (!entry) continue;
+    if (!entry || entry->is_outdated) continue;
     logical::IndexForm& form = forms[index.oid()];
     form.may_drift = entry->drift == IndexDrift::kAnyTime;
-    if (entry->may_be_stale()) form.stale_rule = std::make_shared<const TableRules::Entry>(*entry);
     for (int i = 0; i < index.parts_size(); ++i) {
       const ExprPtr& value = entry->parts[static_cast<std::size_t>(i)];
       form.parts.push_back(IsPlainIndexPart(index.parts(i)) ? nullptr : Shifted(value, first));
@@ -327,30 +306,16 @@ SqlResult<Query> Binder::BindView(const Table& view, const LockingClauses& locki
   const BindingScope scope(session_, BindingsOf(view.stored));
   if (view.is_temporary()) COT_TRY(CheckUsedColumns(view, *session_.catalog));
   // A view means what it meant when it was made, whatever stands around it.
-  const auto bind_view = [&](bool as_version_10) -> SqlResult<Query> {
-    Binder inner(session_, view.stored.query(), {});
-    inner.EnterView(view, *this);
-    inner.inlining_ = inlining_;
-    inner.inlined_ = inlined_;
-    inner.locked_query_ = {.select = parsed.statement->select_stmt, .clauses = locking};
-    inner.SetCommonTypes(!as_version_10);
-    SqlResult<Query> out = inner.BindStatement(parsed.statement);
-    if (!out) return out;
-    AddNeeds(inner);
-    COT_TRY(SystemColumnBinder(*this).NoteView(inner));
-    return out;
-  };
-  const bool of_user = view.oid() >= kFirstUserOid;
-  SqlResult<Query> bound = bind_view(of_user && !common_types_);
-  // Nothing records which version created a view, but an older one no longer fits its columns.
-  if (of_user && common_types_ && MayUseChangedBuiltIns(view) &&
-      (!bound || !FitsStoredColumns(*bound, view))) {
-    SqlResult<Query> older = bind_view(true);
-    // Some columns of information_schema have also changed from one text type to another.
-    const bool expanded = bound && bound->columns.size() != view.types.size();
-    if (older && (!bound || expanded || FitsStoredColumns(*older, view))) bound = std::move(older);
-  }
-  COT_ASSIGN(Query query, std::move(bound));
+  Binder inner(session_, view.stored.query(), {});
+  inner.EnterView(view, *this);
+  inner.inlining_ = inlining_;
+  inner.inlined_ = inlined_;
+  inner.locked_query_ = {.select = parsed.statement->select_stmt, .clauses = locking};
+  COT_ASSIGN(Query query, inner.BindStatement(parsed.statement));
+  AddNeeds(inner);
+  COT_TRY(SystemColumnBinder(*this).NoteView(inner));
+  if (HasLostItsColumns(query, view))
+    return RefuseOldDefinition(fmt::format("the columns of view \"{}\" have changed", view.name()));
   if (std::cmp_less(query.columns.size(), view.stored.columns_size())) {
     return Refuse("42P16",
                   fmt::format("along this search_path, view \"{}\" lacks columns", view.name()));
@@ -511,7 +476,7 @@ SqlStatus Binder::BindUsing(std::vector<std::string> names, std::size_t left, st
       const auto fits = [&](const Expr& side) {
         return side.type == type && side.modifier == modifier;
       };
-      const bool inner = common_types_ && item->join == JoinKind::kInner;
+      const bool inner = item->join == JoinKind::kInner;
       value = right_join || (inner && !fits(*a) && fits(*b)) ? y : x;
       if (item->join == JoinKind::kFull)
         value = Expr::Make(Expr::Kind::kCoalesce, type, {std::move(x), std::move(y)});

@@ -96,15 +96,6 @@ bool KeyDeterminesColumn(const ExprPtr& key, ColumnId column) {
          ((is_row || is_system) && ColumnsOf(*value).Contains(column));
 }
 
-SqlError UngroupedColumnWarning(std::string_view definition) {
-  return {
-      .state = "01000",
-      .message =
-          "a subquery of a stored definition reads an ungrouped column from any row of its group",
-      .detail = std::string(definition),
-      .hint = "Replace the definition with one that groups or aggregates the column."};
-}
-
 std::unexpected<SqlError> TooManySets() {
   return Refuse("54001", fmt::format("too many grouping sets present (maximum {})", kSetsMax));
 }
@@ -304,11 +295,7 @@ SqlStatus Binder::Regroup(ExprPtr& e, const Groups& groups) {
     const bool is_in_key = groups.in_keys.contains(place.slot);
     if (std::ranges::none_of(groups.keys, determines) &&
         !(is_in_key && RepeatsSubqueryKey(e, groups.keys))) {
-      // Earlier releases accepted any column that a key looks at.
-      if (!is_in_key || !IsStoredText())
-        return Refuse("42803", "subquery uses an ungrouped column from the outer query",
-                      e->location);
-      session_.Notice("WARNING", UngroupedColumnWarning(text_));
+      return Refuse("42803", "subquery uses an ungrouped column from the outer query", e->location);
     }
     // It sees the group's first row, where a set clears only the keys that are plain columns.
     const auto is_it = [&](const ExprPtr& key) {

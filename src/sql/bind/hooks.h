@@ -22,7 +22,6 @@ struct BindHooks {
   const SessionFunction& (&tid_of_primary_key)();
   const SessionFunction& (&sample)();
   const SessionFunction& (&catalog_version)();
-  const SessionFunction& (&client_address_as_text)();
 };
 
 }  // namespace coterie::sql

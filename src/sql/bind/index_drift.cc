@@ -2,8 +2,6 @@
 
 #include <algorithm>
 
-#include "sql/catalog/exclusion.h"
-#include "sql/catalog/inverted_layout.h"
 #include "sql/estimate/constant_evaluator.h"
 #include "sql/guard.h"
 #include "sql/types/names.h"
@@ -51,12 +49,6 @@ IndexDrift DriftOf(const TableRules::Entry& rule) {
       most = std::max(most, HiddenDriftOf(*e));
     }
   }
-  // An older index must then be compared with its rows too. Searches of an inverted one already
-  // skip deleted rows, and computing each document's words again would make them many times slower.
-  const catalog::Index& index = *rule.index;
-  if (most == IndexDrift::kWithSystem && !index.records_values() &&
-      (!IsInverted(index) || IsExclusion(index)))
-    return IndexDrift::kAnyTime;
   return most;
 }
 

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "sql/bind/outdated.h"
 #include "sql/bind/routine_binder.h"
 #include "sql/bind/system_columns.h"
 #include "sql/bind/type_binders.h"
@@ -124,10 +125,12 @@ SqlResult<SourceName> Binder::QualifierOf(const PgQuery__ColumnRef& reference) {
 SqlResult<SourceName> Binder::QualifierWithSchema(Nodes words, int location) {
   const CatalogNames& names = *context_->names;
   const SourceName bare{.table = LastWord(words)};
-  // Earlier releases ignored the schema, and their definitions keep that meaning.
-  if (names.bound() != nullptr ? names.of_version_11() : names.rules.is_unbound_definition)
-    return bare;
+  if (names.rules.is_unbound_definition) return bare;
   const DottedName name = DottedNameOf(words);
+  if (names.has_old_bindings()) {
+    COT_TRY(CheckIgnoredSchema(names, level_, name));
+    return bare;
+  }
   if (names.bound() != nullptr) {
     if (const Oid recorded = names.BoundTo("q", name)) return SourceName{bare.table, recorded};
   }

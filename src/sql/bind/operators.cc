@@ -126,7 +126,7 @@ SqlResult<ExprPtr> Binder::Operate(std::string_view sign, ExprPtr left, ExprPtr 
   ExprPtr out = Expr::Make(Kind::kCall, call->result, std::move(arguments));
   out->location = location;
   SetOperator(sign, *call, *context_->names, out.get());
-  if (common_types_) AddOperandTextCast(out.get(), context_->names.get());
+  AddOperandTextCast(out.get(), context_->names.get());
   if (out->compared != 0) out->kind = Kind::kCompare;
   return CollationBinder(*this).Apply(std::move(out), sign);
 }
@@ -163,7 +163,7 @@ SqlResult<ExprPtr> Binder::BindOperator(const PgQuery__AExpr& e) {
       fields[i]->collation = Derivation::Implicit(DerivationOf(*row->query->outputs[i]).stored());
     for (ExprPtr& one : left->arguments) one = let.Share(std::move(one));
     const ScopedAssign written(operator_name_, WrittenOperatorOf(e));
-    if (context_->names->of_version_11()) operator_name_ = {};
+    if (context_->names->has_old_bindings()) operator_name_ = {};
     COT_ASSIGN(ExprPtr test, CompareRows(sign, left->arguments, std::move(fields), e.location));
     return std::move(let).In(std::move(test));
   }
@@ -310,9 +310,9 @@ Oid Binder::SplitInList(const PgQuery__AExpr& e, const ExprPtr& left, Exprs* lis
   Exprs typed;
   std::ranges::copy_if(*list, std::back_inserter(typed),
                        [](const ExprPtr& one) { return !UsesOwnRow(*one); });
-  const bool several = common_types_ && typed.size() > 1;
+  const bool several = typed.size() > 1;
   if (!several) typed = *list;
-  typed.insert(common_types_ ? typed.begin() : typed.end(), left);
+  typed.insert(typed.begin(), left);
   const Oid type = Common(typed, "IN").value_or(0);
   if (type == 0 || type == type_oid::kRecord || ArrayTypeOf(type) == 0) return 0;
   const bool takes_type = TypeOf(*left) == type ||
@@ -321,10 +321,11 @@ Oid Binder::SplitInList(const PgQuery__AExpr& e, const ExprPtr& left, Exprs* lis
   const auto is_alike = [&](Oid item) {
     const Oid own = TypeOf(*left);
     return ((item == type_oid::kUnknown && takes_type) || ComparesAlike(own, item, type)) &&
-           !users.Applies(own, item) && !users.Applies(own, type);
+           (context_->names->has_old_bindings() ||  // then a user's operator is refused
+            (!users.Applies(own, item) && !users.Applies(own, type)));
   };
   for (ExprPtr& one : std::exchange(*list, {})) {
-    const bool joins = !common_types_ || (several && !UsesOwnRow(*one)) || is_alike(TypeOf(*one));
+    const bool joins = (several && !UsesOwnRow(*one)) || is_alike(TypeOf(*one));
     (joins ? together : list)->push_back(std::move(one));
   }
   return type;

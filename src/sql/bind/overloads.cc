@@ -195,8 +195,8 @@ SqlResult<std::optional<Overload>> ChooseOverload(const CallSignature& call,
   const std::vector<FunctionPtr> visible =
       FunctionsInScope(names, RoutineKind::kFunction, call.name);
   // A call that meant a user's function in an earlier release keeps that meaning.
-  const auto is_older = [&names](const FunctionPtr& one) {
-    return one->extension() == 0 && (names.of_version_11() || HidesNewerBuiltIns(one->security()));
+  const auto is_older = [](const FunctionPtr& one) {
+    return one->extension() == 0 && HidesNewerBuiltIns(one->security());
   };
   if (std::ranges::any_of(visible, is_older) && HasNewNamesake(call, visible) &&
       std::ranges::none_of(call.types, [](Oid type) { return SinceOfType(type) > kSinceBase; })) {
@@ -226,7 +226,7 @@ SqlResult<FunctionPtr> ChooseOperatorAmong(const std::vector<FunctionPtr>& candi
     if (same == declared.size()) {
       declared.push_back(std::move(types));
       owners.push_back(one);
-    } else if (owners[same] == nullptr && !names.of_version_11() &&
+    } else if (owners[same] == nullptr &&
                PathPositionOf(names, one->schema()) < PathPositionOf(names, kPgCatalog)) {
       owners[same] = one;
     }

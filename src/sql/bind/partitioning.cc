@@ -4,6 +4,7 @@
 
 #include "sql/bind/binder.h"
 #include "sql/catalog/collations.h"
+#include "sql/catalog/old_definitions.h"
 #include "sql/expr/collations.h"
 #include "sql/state/binding_scope.h"
 
@@ -18,6 +19,7 @@ SqlResult<const TableTree::Partitioning*> PartitioningOf(SessionState& session,
   const catalog::PartitionKey& key = table.stored.partition_key();
   COT_TRY(CheckCollatorVersions(table));
   TableTree::Partitioning out{.map = PartitionMap::Of(tree.catalog(), table), .key = {}};
+  out.is_outdated = HasOutdatedPartitionKey(table);
   for (const catalog::IndexPart& part : key.parts()) {
     if (part.column() != 0) {
       const int at = static_cast<int>(MapColumn(table.stored, part.column(), root->stored)) - 1;

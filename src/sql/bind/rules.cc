@@ -7,18 +7,19 @@
 #include "sql/bind/index_drift.h"
 #include "sql/bind/index_entry.h"
 #include "sql/bind/no_parameters.h"
-#include "sql/bind/text_rules.h"
+#include "sql/bind/outdated.h"
 #include "sql/bind/trace.h"
 #include "sql/bind/trigger_binder.h"
+#include "sql/catalog/building.h"
 #include "sql/catalog/collations.h"
 #include "sql/catalog/definitions.h"
 #include "sql/catalog/inheritance.h"
+#include "sql/catalog/old_definitions.h"
 #include "sql/catalog/session_function.h"
 #include "sql/expr/collations.h"
 #include "sql/guard.h"
 #include "sql/parse/fields.h"
 #include "sql/parse/parser.h"
-#include "sql/plan/ascii_case.h"
 #include "sql/scoped_assign.h"
 #include "sql/state/binding_scope.h"
 #include "sql/types/type.h"
@@ -122,20 +123,15 @@ SqlResult<ExprPtr> Binder::DefaultOf(const Table& table, int column) {
   const BindingScope scope(session_, BindingsOf(stored));
   Binder inner(session_, stored.default_text(), {});
   SqlResult<ExprPtr> out = inner.BindDefault(parsed.statement, stored);
-  if (!out && stored.default_text().contains("inet_client_addr")) {  // text in version 10
-    inner.SetCommonTypes(false);
-    out = inner.BindDefault(parsed.statement, stored);
-  }
   AddNeeds(inner);
   return out;
 }
 
 SqlResult<ExprPtr> Binder::BindOver(const TablePtr& table, const std::string& text, Oid type,
-                                    std::int32_t modifier, bool common_types) {
+                                    std::int32_t modifier) {
   COT_ASSIGN(const Parsed parsed, ParseExpression(text));
   if (session_.bind_trace != nullptr) session_.bind_trace->KeepTree(parsed);
   Binder inner(session_, text, {});
-  inner.SetCommonTypes(common_types);
   QueryLevel level{.clause = "this expression"};
   inner.level_ = &level;
   inner.AddTable(table, table->name());
@@ -147,7 +143,6 @@ SqlResult<ExprPtr> Binder::BindOver(const TablePtr& table, const std::string& te
   if (HasSubquery(*value)) return Refuse("0A000", "cannot use subquery in this expression");
   may_write_ = may_write_ || inner.may_write_;
   inlined_ += inner.inlined_;
-  if (HasVersion11TextRules(session_)) value = WithVersion11Patterns(value);
   if (type == 0) return inner.Settle(std::move(value));
   return inner.Coerce(std::move(value), type, modifier, CastContext::kAssignment);
 }
@@ -162,22 +157,19 @@ SqlResult<TableRules::Entry> EntryOf(Binder& binder, const TablePtr& table,
       const int column = static_cast<int>(part.column()) - 1;
       entry.parts.push_back(Expr::Slot(column, table->types[static_cast<std::size_t>(column)]));
     } else {
-      COT_ASSIGN(ExprPtr value,
-                 binder.BindOver(table, part.expression(), 0, -1, index.common_types()));
+      COT_ASSIGN(ExprPtr value, binder.BindOver(table, part.expression(), 0));
       entry.parts.push_back(std::move(value));
     }
     entry.parts.back() = KeyExpressionOf(part, std::move(entry.parts.back()));
   }
   if (!index.predicate().empty()) {
-    COT_ASSIGN(ExprPtr predicate, binder.BindOver(table, index.predicate(), type_oid::kBool, -1,
-                                                  index.common_types()));
+    COT_ASSIGN(ExprPtr predicate, binder.BindOver(table, index.predicate(), type_oid::kBool));
     entry.predicate.push_back(std::move(predicate));
   }
-  if (!index.unicode_case()) {
-    UseAsciiCase(entry.parts);
-    UseAsciiCase(entry.predicate);
-  }
   entry.drift = binder.inlined_bodies() != inlined ? IndexDrift::kAnyTime : DriftOf(entry);
+  const bool lacks_records = !index.bindings().exact_text_rules() && !index.records_values() &&
+                             IsComputedIndex(index) && entry.drift != IndexDrift::kNever;
+  entry.is_outdated = lacks_records || IsOutdated(binder.objects(), *table, index);
   return entry;
 }
 
@@ -191,26 +183,26 @@ SqlResult<TableRules::Entry> BindStoredIndex(SessionState& session, const TableP
 SqlResult<TableRulesPtr> Binder::RulesOf(const TablePtr& table) {
   auto out = std::make_shared<TableRules>();
   out->table = table;
+  if (IsOutdatedInlineView(*session_.catalog, *table))
+    COT_TRY(AwaitMigration(session_, "inline view", table->name()));
   for (int i = 0; i < table->stored.columns_size(); ++i) {
     const catalog::Column& column = table->stored.columns(i);
     if (!column.generated() || column.dropped()) continue;
     const BindingScope scope(session_, BindingsOf(column));
-    COT_ASSIGN(ExprPtr value, BindOver(table, column.default_text(), column.type(),
-                                       column.modifier(), column.common_types()));
-    if (!column.unicode_case()) value = WithAsciiCase(value);
+    COT_ASSIGN(ExprPtr value,
+               BindOver(table, column.default_text(), column.type(), column.modifier()));
     out->generated.emplace_back(i, std::move(value));
   }
   for (const catalog::Check& check : table->stored.checks()) {
     const BindingScope scope(session_, BindingsOf(check));
-    COT_ASSIGN(ExprPtr holds,
-               BindOver(table, check.expression(), type_oid::kBool, -1, check.common_types()));
-    if (!check.unicode_case()) holds = WithAsciiCase(holds);
+    COT_ASSIGN(ExprPtr holds, BindOver(table, check.expression(), type_oid::kBool));
     out->checks.push_back({.name = check.name(), .holds = {std::move(holds)}});
   }
   for (const catalog::Index& index : table->stored.indexes()) {
     if (index.primary()) continue;
     const BindingScope scope(session_, BindingsOf(index));
     COT_ASSIGN(TableRules::Entry entry, EntryOf(*this, table, index));
+    if (entry.is_outdated) COT_TRY(AwaitMigration(session_, "index", index.name()));
     out->entries.push_back(std::move(entry));
   }
   out->tree = TableTree::Of(session_.catalog, table);

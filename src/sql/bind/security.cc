@@ -105,14 +105,13 @@ void Binder::EnterView(const Table& view, const Binder& outer) {
                 .expanding = outer.authority_.expanding};
   if (invoker || context_->names->bound() != nullptr) return;
   if (view.oid() < kFirstUserOid) {
-    UseNames({session_.catalog, {kPgCatalog, kInformationSchema}, {.of_version_11 = true}});
+    UseNames({session_.catalog, {kPgCatalog, kInformationSchema}});
     return;
   }
-  // A view without bindings was created from what all sessions see.
+  // Until the migration binds it, a view of version 9 is read among what all sessions see.
   std::vector<Oid> path = session_.SearchPath();
   std::erase(path, kTemporary);
-  UseNames(
-      {session_.catalog, std::move(path), {.of_version_11 = true, .is_unbound_definition = true}});
+  UseNames({session_.catalog, std::move(path), {.is_unbound_definition = true}});
 }
 
 RoleId Binder::RoleFor(const Table& relation, const PgQuery__RangeVar& name) const {

@@ -70,9 +70,6 @@ SqlResult<ExprPtr> Binder::BindSessionFunction(std::string_view name, Exprs* arg
     if (found == nullptr || exact) found = one;
   }
   if (found == nullptr) return ExprPtr();
-  if (name == "inet_client_addr" && !common_types_) {
-    found = &Hooks<BindHooks>().client_address_as_text();
-  }
   for (std::size_t i = 0; i < arguments->size(); ++i) {
     ExprPtr& argument = (*arguments)[i];
     if (found->arguments[i] == 0) {

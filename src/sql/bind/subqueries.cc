@@ -66,7 +66,7 @@ SqlResult<ExprPtr> Binder::BindSubquery(const PgQuery__SubLink& link) {
     out->query = AsSubquery(query);
   }
   const ScopedAssign written_name(
-      operator_name_, context_->names->of_version_11() ? Nodes() : COT_NODES(&link, oper_name));
+      operator_name_, context_->names->has_old_bindings() ? Nodes() : COT_NODES(&link, oper_name));
   // There are no arrays of arrays, so an array is compared as a row of one field.
   if (left != nullptr && left->kind != Kind::kRecord && query.columns.size() == 1 &&
       CategoryOf(query.columns[0].type) == 'A') {

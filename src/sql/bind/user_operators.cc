@@ -7,6 +7,7 @@
 #include <optional>
 #include <utility>
 
+#include "sql/bind/outdated.h"
 #include "sql/bind/routine_binder.h"
 #include "sql/catalog/secured.h"
 #include "sql/types/arrays.h"
@@ -54,14 +55,10 @@ std::vector<ExprPtr> ShareOperands(Expr* call, Let* let) {
   return nulls;
 }
 
-/// `chosen` may be null.
-void WarnOfIgnoredOperator(SessionState& session, const FunctionPtr& chosen) {
-  if (chosen == nullptr || chosen->extension() != 0) return;
-  SqlError warning{.state = "01000"};
-  warning.message =
-      fmt::format("IN, ANY and ALL ignore operator {}.{} before all nodes are upgraded",
-                  session.catalog->SchemaName(chosen->schema()), chosen->name());
-  session.Notice("WARNING", std::move(warning));
+/// Only a definition that uses the operator elsewhere has it among its bindings.
+std::unexpected<SqlError> RefuseOldUse(const catalog::Function& chosen) {
+  return RefuseOldDefinition(
+      fmt::format("a comparison would now be made by another operator {}", chosen.name()));
 }
 
 }  // namespace
@@ -85,10 +82,12 @@ SqlResult<FunctionPtr> UserOperatorBinder::Choose(Oid left, Oid right) const {
   if (rules.restores_dump && name_.size() == 1 &&
       (binder_.operator_name_.empty() || !ResolveOperator(name_.back(), left, right, &names_)))
     AddOperatorsOfTypes(names_, name_.back(), left, right, &candidates);
-  if (rules.is_unbound_definition || (binder_.operates_by_type_ && !names_.of_version_11()))
+  if (rules.is_unbound_definition || (binder_.operates_by_type_ && !names_.has_old_bindings()))
     std::erase_if(candidates, [](const FunctionPtr& one) { return one->extension() == 0; });
   SqlResult<FunctionPtr> chosen = ChooseOperatorAmong(candidates, name_, left, right, names_);
   if (!chosen) return std::unexpected(binder_.At(std::move(chosen.error()), location_));
+  if (binder_.operates_by_type_ && *chosen != nullptr && (*chosen)->extension() == 0)
+    return RefuseOldUse(**chosen);
   // Stored, generated and dumped texts may have another schema before a built-in operator, as where
   // rows with a citext field are compared.
   if (*chosen != nullptr || MayNameBuiltIn(name_) || !rules.may_use || rules.restores_dump ||
@@ -114,7 +113,7 @@ void UserOperatorBinder::NoteUse(const catalog::Function& chosen) const {
 }
 
 bool UserOperatorBinder::Applies(Oid left, Oid right) const {
-  if (names_.of_version_11() || !names_.objects().HasFunctionNamed(name_.back())) return false;
+  if (!names_.objects().HasFunctionNamed(name_.back())) return false;
   // The caller resolves the operator again, and reports any error then.
   const FunctionPtr chosen = Choose(left, right).value_or(nullptr);
   return chosen != nullptr && chosen->extension() == 0;
@@ -125,6 +124,7 @@ SqlResult<ExprPtr> UserOperatorBinder::BindComparison(const ExprPtr& left,
   const Oid left_type = binder_.TypeOf(*left), right_type = binder_.TypeOf(*right);
   if (!Applies(left_type, right_type)) return ExprPtr();
   COT_ASSIGN(const FunctionPtr chosen, Choose(left_type, right_type));
+  if (names_.has_old_bindings()) return RefuseOldUse(*chosen);
   NoteUse(*chosen);
   COT_ASSIGN(ExprPtr call,
              RoutineBinder(binder_).CallFunction(chosen->implementation(), {left, right}, location_,
@@ -172,12 +172,7 @@ SqlResult<ExprPtr> UserOperatorBinder::BindQuantified(const ExprPtr& left, const
       Expr::Constant(type == type_oid::kUnknown ? type : ElementOf(type), Datum());
   element->collation = DerivationOf(*array);
   COT_ASSIGN(ExprPtr call, BindComparison(left, element));
-  if (call == nullptr) {
-    if (names_.of_version_11() && names_.rules.may_use)
-      WarnOfIgnoredOperator(binder_.session_,
-                            Choose(binder_.TypeOf(*left), element->type).value_or(nullptr));
-    return call;
-  }
+  if (call == nullptr) return call;
   const Oid wanted = ArrayTypeOf(call->arguments[1]->type);
   if (wanted == 0 || call->arguments.size() != 2 ||
       (call->routine == nullptr && call->kind != Expr::Kind::kCall)) {

@@ -63,7 +63,6 @@ Oid WidenedForRange(Oid key, Oid offset) {
 
 /// Whether a user's aggregate fits a call of a built-in window function's name better.
 bool IsWindowFunctionHidden(const CallSignature& call, const CatalogNames& names) {
-  if (names.of_version_11()) return false;
   const FunctionPtr own = names.objects().FindFunction(
       LookUpSignature(names, RoutineKind::kFunction, call.name, call.types));
   if (own == nullptr || KindOf(*own) != RoutineKind::kAggregate) return false;

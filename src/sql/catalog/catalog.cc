@@ -7,6 +7,7 @@
 #include "base/knob.h"
 #include "sql/catalog/extension_members.h"
 #include "sql/catalog/layout.h"
+#include "sql/catalog/old_definitions.h"
 #include "sql/catalog/row_types.h"
 #include "sql/catalog/withdrawn_settings.h"
 #include "sql/types/texts.h"
@@ -110,6 +111,7 @@ Catalog::Catalog() {
 bool Catalog::Load(const std::string& record) {
   catalog::Entry entry;
   if (!entry.ParseFromString(record)) return false;
+  ConvertTexts(&entry);
   if (entry.has_relation()) {
     RepairNames(entry.mutable_relation());
     RepairDefaults(entry.mutable_relation());
@@ -317,7 +319,7 @@ std::shared_ptr<Catalog> Catalog::Rebased(const Catalog& newer,
                                           std::span<const Oid> changed) const {
   auto out = std::make_shared<Catalog>(*this);
   out->version_.set_number(newer.version() + 1);
-  out->version_.set_postgres_words(newer.has_postgres_words());
+  out->version_.set_postgres_words(has_postgres_words() || newer.has_postgres_words());
   for (const Oid oid : changed) out->Remove(oid);
   for (const Oid oid : changed) {
     const auto copy = [&](const auto& entries) {

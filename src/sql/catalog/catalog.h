@@ -97,8 +97,8 @@ class Catalog {
 
   std::uint64_t version() const { return version_.number(); }
   Oid next_oid() const { return version_.next_oid(); }
-  /// See WordRules. It is undecided at version 0.
-  bool has_postgres_words() const { return version_.postgres_words(); }
+  /// False: the migration has yet to rebuild what splits words by the rules of version 11.
+  bool has_postgres_words() const { return version() == 0 || version_.postgres_words(); }
   /// An estimate of its memory.
   std::size_t bytes() const { return bytes_; }
 
@@ -200,7 +200,6 @@ class Catalog {
   std::string Put(catalog::Object object);
   void Remove(Oid oid);
   Oid NewOid();
-  /// Requires: version() is 0.
   void SetPostgresWords(bool has) { version_.set_postgres_words(has); }
   void SetNextOid(Oid next) { version_.set_next_oid(next); }
   /// From now on they are a session's own, from `next` on; null: everybody's.

@@ -89,7 +89,8 @@ SqlResult<Oid> LookUpCollation(const CatalogNames& names, const std::vector<std:
   if (found != 0) return found;
   // Earlier releases accept these in any schema, and their dumps may have that.
   if (known != nullptr && IsLegacyCollation(known->oid) &&
-      (names.of_version_11() || names.bound() != nullptr || names.rules.restores_dump)) {
+      (names.rules.is_unbound_definition || names.bound() != nullptr ||
+       names.rules.restores_dump)) {
     return known->oid;
   }
   if (IsLibcLocaleName(name.back())) return std::unexpected(UnsupportedLibcLocale(name.back()));

@@ -1,6 +1,6 @@
 // Further tables and views of pg_catalog, in the form of system_tables.inc.
 COT_SYSTEM_TABLE(coterie_outdated_objects, 12900, 12,
-  "schemaname:19 objectname:19 kind:25 partname:19 reason:25")
+  "schemaname:19 objectname:19 kind:25 partname:19 reason:25 detail:25")
 COT_SYSTEM_TABLE(pg_available_extension_versions, 12085, 11,
   "name:19 version:25 installed:16 superuser:16 trusted:16 relocatable:16 schema:19 "
   "requires:1003 comment:25")

@@ -22,10 +22,7 @@ struct NameRules {
   std::string database{};
   /// Whether the user has USAGE. Empty: the text is stored or generated, so nothing is checked.
   std::function<bool(const catalog::Schema&)> may_use{};
-  /// As nodes of that format version resolve names: the path hides no built-in type, collation or
-  /// operator; IN and ANY ignore users' operators; and HasImplicitCast is false.
-  bool of_version_11 = false;
-  /// The text is stored without bindings. It can use no operator of a user.
+  /// The text is stored without bindings. It can use no operator or cast of a user.
   bool is_unbound_definition = false;
   /// The session has the settings with which pg_dump's scripts begin.
   bool restores_dump = false;
@@ -50,10 +47,9 @@ class CatalogNames final : public ObjectNames {
   /// For regrole. It outlives this; null: only `postgres` is known.
   const RoleNames* roles = nullptr;
   NameRules rules;
-  /// See NameRules. A stored definition keeps the rules of its time.
-  bool of_version_11() const {
-    return bound_ != nullptr ? !bound_->exact_names() : rules.of_version_11;
-  }
+  /// Whether it replays bindings from before format version 12. Those lack the schemas of columns
+  /// and of quantified operators.
+  bool has_old_bindings() const { return bound_ != nullptr && !bound_->exact_names(); }
   const Catalog& objects() const { return *catalog_; }
   const std::vector<Oid>& path() const { return path_; }
   /// Null: it does not replay.

@@ -71,8 +71,7 @@ bool IsBuiltInTypeHidden(const CatalogNames& names, const Type& type, const Dott
     const EnumPtr own = names.objects().FindEnum(DefiningType(names.PeekType(name)));
     if (own != nullptr && HidesNewerBuiltIns(own->security())) return true;
   }
-  if (names.of_version_11()) return false;
-  if (names.bound() != nullptr) return names.PeekType(name) != 0;
+  if (names.bound() != nullptr) return !names.has_old_bindings() && names.PeekType(name) != 0;
   return std::any_of(
       names.path().begin(), std::ranges::find(names.path(), kPgCatalog),
       [&](Oid schema) { return UserTypeIn(names.objects(), schema, name.back()) != 0; });
@@ -235,7 +234,6 @@ SqlResult<Oid> ResolveType(const CatalogNames& names, const DottedName& name) {
 Oid LookUpObjectOid(const CatalogNames& names, ObjectKind kind, const DottedName& name,
                     Oid built_in) {
   if (!MayNameBuiltIn(name)) built_in = 0;
-  if (built_in != 0 && kind == ObjectKind::kCollation && names.of_version_11()) return built_in;
   if (names.bound() != nullptr) {
     const ObjectPtr own = names.objects().FindObject(names.BoundTo(BindingKindOf(kind), name));
     return own != nullptr ? own->oid() : built_in;
@@ -315,7 +313,7 @@ bool IsFunctionVisible(const CatalogNames& names, const catalog::Function& funct
 }
 
 bool CatalogNames::HasImplicitCast(Oid from, Oid to) const {
-  if (of_version_11()) return false;
+  if (rules.is_unbound_definition) return false;
   if (to == type_oid::kRegclass && (from == type_oid::kText || from == type_oid::kVarchar))
     return true;
   if ((!IsOfCatalog(from) && !IsOfCatalog(to)) || !catalog_->HasFunctionNamed(kCastName))

@@ -77,7 +77,7 @@ catalog::SearchConfiguration MappingsOf(const Catalog& catalog, Oid configuratio
   if (const ObjectPtr own = catalog.FindObject(configuration)) return own->configuration();
   catalog::SearchConfiguration out;
   const SqlResult<SearchConfigurationPtr> built_in =
-      FindSearchConfiguration(configuration, nullptr, WordRules::kPostgres);
+      FindSearchConfiguration(configuration, nullptr);
   for (std::uint32_t type = 1; built_in && type <= fts::kTokenTypeCount; ++type) {
     if ((*built_in)->mappings[type].empty()) continue;
     catalog::SearchConfiguration::Mapping& mapping = *out.add_mappings();

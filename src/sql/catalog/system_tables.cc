@@ -65,25 +65,6 @@ constexpr InformationView kViews[] = {
 #undef COT_INFORMATION_VIEW
 };
 
-/// Columns that are newer than their relations.
-struct AddedSystemColumns {
-  std::string_view relation;
-  std::string_view prefix;
-  Since since;
-};
-constexpr AddedSystemColumns kAddedSystemColumns[] = {
-    {"columns", "character_octet_length", 11},   {"columns", "character_set_", 11},
-    {"columns", "collation_catalog", 11},        {"columns", "collation_schema", 11},
-    {"columns", "domain_catalog", 11},           {"columns", "domain_schema", 11},
-    {"columns", "dtd_identifier", 11},           {"columns", "identity_cycle", 11},
-    {"columns", "identity_increment", 11},       {"columns", "identity_m", 11},
-    {"columns", "identity_start", 11},           {"columns", "interval_", 11},
-    {"columns", "maximum_cardinality", 11},      {"columns", "scope_", 11},
-    {"pg_statio_all_tables", "heap_blks_", 11},  {"pg_statio_all_tables", "idx_blks_", 11},
-    {"pg_statio_all_tables", "tidx_blks_", 11},  {"pg_statio_all_tables", "toast_blks_", 11},
-    {"table_constraints", "nulls_distinct", 11}, {"views", "is_trigger_", 11},
-};
-
 }  // namespace
 
 const std::map<std::string, TablePtr, std::less<>>& InformationViews() {
@@ -122,13 +103,6 @@ Since SinceOfRelation(const Table& table) {
   if (table.stored.schema() != kPgCatalog) return kSinceBase;
   const auto* const row = std::ranges::find(kTables, table.oid(), &SystemTable::oid);
   return row != std::end(kTables) ? row->since : kSinceBase;
-}
-
-Since SinceOfColumn(const Table& relation, std::string_view column) {
-  for (const AddedSystemColumns& added : kAddedSystemColumns) {
-    if (added.relation == relation.name() && column.starts_with(added.prefix)) return added.since;
-  }
-  return kSinceBase;
 }
 
 }  // namespace coterie::sql

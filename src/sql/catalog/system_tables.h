@@ -8,7 +8,5 @@ namespace coterie::sql {
 /// The version of a relation of pg_catalog or information_schema; kSinceBase for any other. A newer
 /// one does not hide a user's relation of its name, which may be older.
 Since SinceOfRelation(const Table& table);
-/// The version that added a column to a system relation; kSinceBase if that always had it.
-Since SinceOfColumn(const Table& relation, std::string_view column);
 
 }  // namespace coterie::sql

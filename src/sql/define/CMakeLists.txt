@@ -1,7 +1,7 @@
 coterie_library(coterie_sql_define
   SOURCES alter.cc binding.cc clauses.cc collations.cc columns.cc comments.cc composite_types.cc constraints.cc create.cc definer.cc
           dependencies.cc domains.cc drop.cc extensions.cc filling.cc functions.cc indexes.cc inline_views.cc materialized_views.cc
-          objects.cc range_types.cc rename.cc sequences.cc statements.cc text_search.cc stored_texts.cc type_changes.cc types.cc view_options.cc
+          objects.cc outdated_objects.cc range_types.cc rename.cc sequences.cc statements.cc text_search.cc stored_texts.cc type_changes.cc types.cc view_options.cc
           indexes/alter_index.cc indexes/backfill.cc indexes/exclusion.cc indexes/index_collations.cc indexes/index_options.cc
           indexes/index_parts.cc indexes/partitioned_indexes.cc indexes/reindex.cc routines/aggregates.cc routines/create_trigger.cc
           routines/operators.cc routines/routine_clauses.cc routines/routine_lookup.cc routines/routine_statements.cc routines/triggers.cc

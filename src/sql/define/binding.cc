@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "sql/bind/index_entry.h"
+#include "sql/catalog/old_definitions.h"
 #include "sql/define/tables/table_commands.h"
 #include "sql/parse/columns.h"
 #include "sql/state/binding_scope.h"
@@ -71,6 +72,7 @@ SqlStatus CheckGenerated(const Table& table, const catalog::Column& column, cons
 
 SqlResult<catalog::Bindings> Definer::Record(const Relation& owner, std::string_view text,
                                              const std::function<SqlStatus(Binder&)>& bind) {
+  COT_TRY(CheckNotConverted(std::string(text)));
   catalog::Bindings out;
   {
     const BindingScope scope = BindingScope::Recording(session_, &out);
@@ -134,6 +136,9 @@ SqlStatus Definer::BindExpressions(const Table* old, Relation* table) {
     if (texts.empty() || index.has_bindings() || before_->FindIndex(index.oid()).index != nullptr)
       continue;
     COT_TRY(keep(&index, texts, [&](Binder& binder) -> SqlStatus {
+      COT_TRY(CheckNotConverted(index.predicate()));
+      for (const catalog::IndexPart& part : index.parts())
+        COT_TRY(CheckNotConverted(part.expression()));
       COT_ASSIGN(const TableRules::Entry entry, EntryOf(binder, now, index));
       return CheckIndexEntry(*this, *now, entry);
     }));

@@ -1,5 +1,6 @@
 // CREATE MATERIALIZED VIEW ... WITH (inline), and what other statements have to do for such views.
 #include "sql/views/inline_views.h"
+#include "sql/catalog/old_definitions.h"
 
 #include <algorithm>
 #include <utility>
@@ -52,6 +53,7 @@ Task<SqlStatus> Definer::CreateInlineView(const PgQuery__CreateTableAsStmt* s) {
   COT_CO_TRY(RefuseParameters(binder));
   COT_CO_TRY(CheckRights(session_, binder.uses(), binder.locks()));
   COT_CO_ASSIGN(*view.mutable_query(), TextOfStatement(s->query));
+  COT_CO_TRY(CheckNotConverted(view.query()));
   COT_CO_ASSIGN(const std::vector<ViewTable> tables, TablesOfView(view.query()));
   if (tables.size() > 1) co_return Refuse("0A000", "an inline view cannot have joins");
   COT_CO_ASSIGN(const TablePtr from, Find(*s->query->select_stmt->from_clause[0]->range_var, "r"));

@@ -81,6 +81,21 @@ std::vector<TypeDefiner::StoredText> TypeDefiner::TextsOf(catalog::Function* cop
   return out;
 }
 
+std::vector<TypeDefiner::StoredText> TypeDefiner::TextsOfEntry(const Catalog& catalog, Oid entry,
+                                                               catalog::Entry* copy) {
+  if (const TablePtr* const table = catalog.tables().Get(entry)) {
+    *copy->mutable_relation() = (*table)->stored;
+    return TextsOf(*table, copy->mutable_relation());
+  }
+  if (const DomainPtr domain = catalog.FindDomain(entry)) {
+    *copy->mutable_domain() = *domain;
+    return TextsOf(copy->mutable_domain());
+  }
+  if (const FunctionPtr function = catalog.FindFunction(entry))
+    *copy->mutable_function() = *function;
+  return TextsOf(copy->mutable_function());
+}
+
 SqlResult<bool> TypeDefiner::ChangeTexts(Oid entry,
                                          const std::function<bool(const StoredText&)>& change) {
   const Catalog& catalog = definer_.current();

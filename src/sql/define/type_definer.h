@@ -57,18 +57,29 @@ class TypeDefiner {
   /// Error: 0A000, one reads a field whose type has changed.
   SqlResult<bool> RecordFormerFields(const Table& was, const Table& is);
 
- private:
-  /// A table or a materialized view, and its columns that hold values of some types.
-  struct Holder {
-    TablePtr table;
-    std::vector<int> columns;
-  };
+  // For the migration, and for coterie_outdated_objects.
+
   /// An expression or a query in a catalog entry.
   struct StoredText {
     std::string* text;
     catalog::Bindings* bindings;  ///< null: it has none
     std::function<SqlStatus(Binder& binder, const std::string& text)> bind;
     google::protobuf::RepeatedField<std::uint32_t>* offsets = nullptr;  ///< of a policy
+  };
+  static std::vector<StoredText> TextsOf(const TablePtr& table, catalog::Relation* copy);
+  /// Those of a relation, a domain or a function, of which `copy` gets a copy.
+  static std::vector<StoredText> TextsOfEntry(const Catalog& catalog, Oid entry,
+                                              catalog::Entry* copy);
+  /// Calls `change` with each text of the entry, and stores the entry if any call returns true.
+  SqlResult<bool> ChangeTexts(Oid entry, const std::function<bool(const StoredText&)>& change);
+  /// Tests the stored values of a domain against a check, or against NOT NULL if that is null.
+  Done ValidateDomain(Oid domain, const catalog::Check* check);
+
+ private:
+  /// A table or a materialized view, and its columns that hold values of some types.
+  struct Holder {
+    TablePtr table;
+    std::vector<int> columns;
   };
   /// The function that converts a column's value, and its arguments after that value.
   struct Conversion {
@@ -96,8 +107,6 @@ class TypeDefiner {
   SqlStatus AddDomainCheck(const PgQuery__Constraint& constraint, catalog::Domain* domain);
   SqlStatus DropDomainCheck(const PgQuery__AlterDomainStmt& statement, catalog::Domain* domain);
   SqlStatus StoreDomain(catalog::Domain domain);
-  /// Tests the stored values of a domain against a check, or against NOT NULL if that is null.
-  Done ValidateDomain(Oid domain, const catalog::Check* check);
 
   // composite_types.cc
   SqlResult<TablePtr> FindComposite(const PgQuery__RangeVar& name, bool cascade) const;
@@ -121,7 +130,6 @@ class TypeDefiner {
   Done RewriteValues(Oid type, std::set<Oid> types, Conversion conversion);
   /// Changes the literals in stored definitions that are read as the enum, and the stored values.
   Done FollowLabel(Oid type, catalog::EnumValue was, std::string label);
-  static std::vector<StoredText> TextsOf(const TablePtr& table, catalog::Relation* copy);
   static std::vector<StoredText> TextsOf(catalog::Domain* copy);
   SqlStatus Rebind(const StoredText& stored, const std::string& text) const;
   /// The first error in binding the texts of an entry.
@@ -135,8 +143,6 @@ class TypeDefiner {
   static void AddConditions(const TablePtr& table, catalog::Relation* copy,
                             std::vector<StoredText>* out);
   static std::vector<StoredText> TextsOf(catalog::Function* copy);
-  /// Calls `change` with each text of the entry, and stores the entry if any call returns true.
-  SqlResult<bool> ChangeTexts(Oid entry, const std::function<bool(const StoredText&)>& change);
   /// Adds the fields that the text used before the statement. False: its bindings had them all.
   bool RecordFieldsIn(const StoredText& stored) const;
 

@@ -31,10 +31,9 @@ struct Query {
 
 /// The parts and the predicate of an index that is over expressions, or has some rows only.
 struct IndexForm {
-  Exprs parts{};                                          ///< null: a column
-  Exprs predicate{};                                      ///< all hold for the rows that it has
-  bool may_drift = false;                                 ///< see IndexDrift
-  std::shared_ptr<const TableRules::Entry> stale_rule{};  ///< null unless that may_be_stale
+  Exprs parts{};           ///< null: a column
+  Exprs predicate{};       ///< all hold for the rows that it has
+  bool may_drift = false;  ///< see IndexDrift
 };
 
 /// A table's columns are followed by the ids of its key, its tableoid and its xmin.

@@ -37,6 +37,7 @@ class TableTree {
   struct Partitioning {
     std::shared_ptr<const PartitionMap> map;
     std::vector<ExprPtr> key;  ///< over a row of the root
+    bool is_outdated = false;  ///< an earlier release may have put rows into other partitions
   };
   /// The cache of PartitioningOf (bind/partitioning.h). Null: the table's key is not bound yet.
   const Partitioning* FindPartitioning(Oid table) const {

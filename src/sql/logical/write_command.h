@@ -40,9 +40,7 @@ struct TableRules {
     std::vector<ExprPtr> parts;
     Condition predicate;  ///< which rows are in it
     IndexDrift drift = IndexDrift::kNever;
-
-    /// Whether entries may have outlasted their rows (run/index/stale_entries.h).
-    bool may_be_stale() const { return drift == IndexDrift::kAnyTime && !index->records_values(); }
+    bool is_outdated = false;  ///< its entries were computed by the rules of an earlier release
   };
   std::vector<Entry> entries{};
   /// Tables whose foreign keys refer to this one.

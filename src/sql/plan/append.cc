@@ -16,9 +16,9 @@ bool AreIndexesAlike(const catalog::Index& a, const catalog::Index& b) {
   const bool plain =
       a.predicate().empty() && std::ranges::count(a.parts(), 0U, &catalog::IndexPart::column) == 0;
   // The same text may have been bound to other functions, unless both were copied from one index.
+  // The migration converts one partition at a time.
   const bool same_meaning =
       plain || (a.parent() != 0 && a.parent() == b.parent() &&
-                a.unicode_case() == b.unicode_case() && a.common_types() == b.common_types() &&
                 a.bindings().exact_text_rules() == b.bindings().exact_text_rules());
   return same_meaning && a.method() == b.method() && a.unique() == b.unique() &&
          a.primary() == b.primary() && a.records_values() == b.records_values() &&

@@ -276,10 +276,7 @@ std::optional<IndexShape> ShapeOf(const catalog::Index& index, const logical::Sc
   const auto found = scan.forms.find(index.oid());
   const logical::IndexForm* const form = found == scan.forms.end() ? nullptr : &found->second;
   IndexShape out{.index = &index};
-  if (form != nullptr) {
-    out.may_drift = form->may_drift;
-    if (!COT_SQL_MUTANT(kTrustsOldEntries)) out.stale_rule = form->stale_rule;
-  }
+  if (form != nullptr) out.may_drift = form->may_drift;
   if (!index.predicate().empty()) {
     if (form == nullptr || IsBuilding(index)) return std::nullopt;
     out.predicate = &form->predicate;

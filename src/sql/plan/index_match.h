@@ -26,8 +26,7 @@ struct IndexShape {
   std::vector<Part> parts{};              ///< as TableScan::parts
   std::size_t own_parts = 0;              ///< so many are the index's
   bool ends_with_primary_key = false;
-  bool may_drift = false;  ///< both as in logical::IndexForm
-  std::shared_ptr<const TableRules::Entry> stale_rule{};
+  bool may_drift = false;                     ///< as in logical::IndexForm
   const logical::Exprs* predicate = nullptr;  ///< null: it has all rows
 };
 

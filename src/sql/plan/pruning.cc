@@ -54,16 +54,18 @@ class TreePruner {
     for (const ExprPtr& part : (*level)->key)
       key.push_back(FoldedValue(Shifted(part, scan_.first), rewriter_.estimator));
     PruningStep step = EmptyStep(table, (*level)->map);
-    const std::vector<int> kept = PartitionsForConstants(key, &step);
+    const bool prunes = !(*level)->is_outdated;
+    const std::vector<int> kept =
+        prunes ? PartitionsForConstants(key, &step) : step.PartitionsFor(Row(), "UTC");
     const std::vector<TablePtr>& partitions = step.map->partitions();
     const std::shared_ptr<const PartitionMap> map = step.map;
     if (!all_.conjuncts.empty()) {
       step.children.resize(partitions.size());
-      SetRunTimeBounds(key, kept.size(), &step, &inherited);
+      if (prunes) SetRunTimeBounds(key, kept.size(), &step, &inherited);
     }
     const std::size_t number = out_.steps.size();
     out_.steps.push_back(std::move(step));
-    bool ordered = map->strategy() == PartitionStrategy::kRange;
+    bool ordered = prunes && map->strategy() == PartitionStrategy::kRange;
     for (const int at : kept) {
       const std::size_t before = out_.leaves.size();
       const TablePtr& partition = partitions[static_cast<std::size_t>(at)];

@@ -115,7 +115,6 @@ std::optional<ScanChoice> ConsiderIndex(const AccessContext& context, const Inde
     }
   }
   out.conditions = RemainingConditions(context, conditions, out);
-  if (shape.stale_rule != nullptr) return out;  // every row must be fetched
   if (out.inverted) {
     out.inverted->needs_only_keys = AreRowKeysEnough(context, out);
   } else if (out.is_secondary()) {

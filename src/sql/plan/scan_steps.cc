@@ -122,7 +122,6 @@ std::shared_ptr<TableScan> DraftScan(const ScanRequest& request,
   scan->alias = request.scan.alias;
   if (!choice.is_sequential()) {
     scan->index = choice.shape->index;
-    scan->stale_rule = choice.shape->stale_rule;
     for (const IndexShape::Part& part : choice.shape->parts) scan->parts.push_back(part.key);
   }
   scan->reverse = choice.order.reverse;
@@ -143,11 +142,9 @@ std::shared_ptr<TableScan> DraftScan(const ScanRequest& request,
   scan->limited = std::isfinite(request.goal.wanted);
   scan->entry_condition = std::move(choice.entry_conditions);
   scan->condition = std::move(choice.conditions);
-  const bool may_be_stale = scan->stale_rule != nullptr;
-  if (!scan->inverted && !may_be_stale) return scan;
+  if (!scan->inverted) return scan;
   for (const ExprPtr& one : conditions) {
-    if (!IsVolatile(*one) && (may_be_stale || !HasSubquery(*one)) &&
-        std::ranges::count(scan->condition, one) == 0)
+    if (!IsVolatile(*one) && !HasSubquery(*one) && std::ranges::count(scan->condition, one) == 0)
       scan->recheck.push_back(one);
   }
   return scan;

@@ -131,10 +131,8 @@ struct TableScan final : PlanStep<StepKind::kTableScan> {
   std::vector<EntryValue> entry_values{};
   std::vector<EntryValue> row_key_values{};
   Condition condition{};
-  /// What an inverted or stale index vouches for. Tested on the rows that it is not certain of.
+  /// What an inverted index vouches for. Tested on the rows that it is not certain of.
   Condition recheck{};
-  /// Not null: entries may be stale. It may name the like index of another partition.
-  std::shared_ptr<const TableRules::Entry> stale_rule{};
   std::string alias{};
 
   bool is_secondary() const { return index != nullptr && !index->primary(); }

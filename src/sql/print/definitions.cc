@@ -121,22 +121,19 @@ std::optional<std::string> TryPrintQuery(const Table& view, SessionState& sessio
 
 /// `type` 0: the expression has its own.
 std::string ShownOverRow(const TablePtr& table, const std::string& text, Oid type,
-                         const catalog::Bindings& bound, SessionState& session, PrintStyle style,
-                         bool common_types) {
-  return RunPrintJob({.text = text,
-                      .bindings = &bound,
-                      .style = style,
-                      .bind =
-                          [&](Binder& binder, const Node*) {
-                            return binder.BindOver(table, text, type, -1, common_types).has_value();
-                          },
-                      .print =
-                          [&](DefinitionPrinter& printer) {
-                            printer.AddTable(table, table->name());
-                            printer.SetCommonTypes(common_types);
-                            return printer.Expression({type});
-                          }},
-                     session);
+                         const catalog::Bindings& bound, SessionState& session, PrintStyle style) {
+  return RunPrintJob(
+      {.text = text,
+       .bindings = &bound,
+       .style = style,
+       .bind = [&](Binder& binder,
+                   const Node*) { return binder.BindOver(table, text, type).has_value(); },
+       .print =
+           [&](DefinitionPrinter& printer) {
+             printer.AddTable(table, table->name());
+             return printer.Expression({type});
+           }},
+      session);
 }
 
 /// An expression without columns, which is assigned to `type`.
@@ -230,8 +227,7 @@ std::string ShownDefault(const TablePtr& table, const catalog::Column& column,
   }
   const std::string& text = column.default_text();
   const catalog::Bindings bound = BindingsToPrint(column, text, table->stored.schema(), session);
-  if (column.generated())
-    return ShownOverRow(table, text, column.type(), bound, session, {}, column.common_types());
+  if (column.generated()) return ShownOverRow(table, text, column.type(), bound, session, {});
   return ShownAssignedValue(text, {column.type(), column.modifier()}, bound, session, {});
 }
 
@@ -244,8 +240,8 @@ std::string ShownCheck(const TablePtr& table, const catalog::Check& check, Sessi
                        PrintStyle style) {
   const std::string& text = check.expression();
   return ShownOverRow(table, text, type_oid::kBool,
-                      BindingsToPrint(check, text, table->stored.schema(), session), session, style,
-                      check.common_types());
+                      BindingsToPrint(check, text, table->stored.schema(), session), session,
+                      style);
 }
 
 std::string ShownCheck(const catalog::Domain& domain, const catalog::Check& check,
@@ -294,7 +290,7 @@ catalog::Index ShownIndex(const TablePtr& table, catalog::Index index, SessionSt
     if (text.empty()) return text;
     return ShownOverRow(table, text, type,
                         BindingsToPrint(index, text, table->stored.schema(), session), session,
-                        style, index.common_types());
+                        style);
   };
   index.set_predicate(shown(PredicateOf(index), type_oid::kBool));
   for (catalog::IndexPart& part : *index.mutable_parts())
@@ -307,7 +303,7 @@ catalog::PartitionKey ShownPartitionKey(const Table& table, SessionState& sessio
   for (catalog::IndexPart& part : *key.mutable_parts()) {
     if (part.column() != 0) continue;
     part.set_expression(ShownOverRow(std::make_shared<const Table>(table.stored), part.expression(),
-                                     0, key.bindings(), session, {}, /*common_types=*/true));
+                                     0, key.bindings(), session, {}));
   }
   return key;
 }

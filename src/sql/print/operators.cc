@@ -21,15 +21,12 @@ int ArithmeticPrecedenceOf(std::string_view sign) {
 
 }  // namespace
 
-DefinitionPrinter::ChosenOperator DefinitionPrinter::ChooseOperator(Name name, Oid left, Oid right,
-                                                                    bool is_quantified) {
+DefinitionPrinter::ChosenOperator DefinitionPrinter::ChooseOperator(Name name, Oid left,
+                                                                    Oid right) {
   if (name.size() > 2) name.erase(name.begin());  // the database
   const std::string& sign = name.back();
   if (failed_) return {.text = sign};
-  FunctionPtr user = ChooseCatalogOperator(name, left, right, names_).value_or(nullptr);
-  // Before format version 12, IN, ANY and ALL ignored the operators of users.
-  if (is_quantified && names_.of_version_11() && user != nullptr && user->extension() == 0)
-    user = nullptr;
+  const FunctionPtr user = ChooseCatalogOperator(name, left, right, names_).value_or(nullptr);
   const std::vector<Oid> given = left == 0 ? std::vector{right} : std::vector{left, right};
   std::vector<Oid> types = given;
   if (user != nullptr) {
@@ -91,7 +88,7 @@ DefinitionPrinter::Term DefinitionPrinter::CompareRows(const Name& name, Terms l
 DefinitionPrinter::Term DefinitionPrinter::MakeQuantified(const Name& name, Term left, Term array,
                                                           bool any) {
   const Oid element = array.type == type_oid::kUnknown ? array.type : ElementOf(BaseOf(array.type));
-  const ChosenOperator chosen = ChooseOperator(name, left.type, element, /*is_quantified=*/true);
+  const ChosenOperator chosen = ChooseOperator(name, left.type, element);
   const bool takes_rows = chosen.right == type_oid::kRecord && element == type_oid::kUnknown;
   array = Coerced(std::move(array), ArrayTypeOf(takes_rows ? BaseOf(left.type) : chosen.right));
   std::string values = Operand(array);
@@ -181,14 +178,6 @@ DefinitionPrinter::Term DefinitionPrinter::PrintIn(const PgQuery__AExpr& express
   const bool any = name.back() == "=";
   const Term left = Print(expression.lexpr);
   const Nodes items = COT_NODES(expression.rexpr->list, items);
-  if (!common_types_) {
-    // All items had one type, which the left side chose last.
-    Terms all = PrintList(items);
-    std::vector<Oid> given = TypesOf(all);
-    given.push_back(left.type);
-    if (const Oid one = CommonTypeOf(given); one != 0 && !IsComposite(one) && ArrayTypeOf(one) != 0)
-      return MakeQuantified(name, left, MakeArray(std::move(all), one), any);
-  }
   std::vector<Oid> types = {left.type};
   for (const Node* item : items) {
     if (!ReadsOwnRow(item)) types.push_back(Bound(item).type);
@@ -231,7 +220,7 @@ DefinitionPrinter::Term DefinitionPrinter::PrintBetween(const PgQuery__AExpr& ex
   const auto is_users = [&](const Term& end) {
     const FunctionPtr own =
         ChooseCatalogOperator({">="}, value.type, end.type, names_).value_or(nullptr);
-    return own != nullptr && (own->extension() != 0 || names_.of_version_11());
+    return own != nullptr && (own->extension() != 0 || names_.has_old_bindings());
   };
   const bool negates = !inside && std::ranges::any_of(ends, is_users);
   const auto test = [&](const Term& low, const Term& high) {
@@ -268,8 +257,7 @@ DefinitionPrinter::Term DefinitionPrinter::CompareWithQuery(const Name& name, Te
   for (std::size_t i = 0; i < fields.size(); ++i) {
     if (fields.size() == columns.size() && fields[i].form != Form::kWholeRow) {
       const Oid type = columns[i].value.type;
-      const ChosenOperator chosen =
-          ChooseOperator(name, fields[i].type, CommonTypeOf({&type, 1}), !quantifier.empty());
+      const ChosenOperator chosen = ChooseOperator(name, fields[i].type, CommonTypeOf({&type, 1}));
       sign = i == 0 || sign == chosen.text ? chosen.text : name.back();
       fields[i] = Coerced(std::move(fields[i]), chosen.left);
     }

@@ -25,8 +25,6 @@ class DefinitionPrinter {
   DefinitionPrinter(SessionState& session, const BindTrace& trace, const Context& shown,
                     PrintStyle style);
 
-  /// See Binder::SetCommonTypes.
-  void SetCommonTypes(bool on) { common_types_ = on; }
   /// Lets an expression name the columns of a table.
   RangeEntry& AddTable(const TablePtr& table, std::string written, bool is_alias = false);
   /// The trace's expression, as a value of `type`; 0: of its own type.
@@ -173,7 +171,7 @@ class DefinitionPrinter {
   // operators.cc
   Term PrintOperator(const PgQuery__AExpr& expression);
   /// `left` 0: it is a prefix.
-  ChosenOperator ChooseOperator(Name name, Oid left, Oid right, bool is_quantified = false);
+  ChosenOperator ChooseOperator(Name name, Oid left, Oid right);
   Term MakeOperation(const Name& name, Term left, Term right);
   Term CompareRows(const Name& name, Terms left, Terms right);
   Term MakeQuantified(const Name& name, Term left, Term array, bool any);
@@ -279,7 +277,6 @@ class DefinitionPrinter {
   std::map<const PgQuery__SelectStmt*, Outputs> columns_;
   int indent_ = 0;
   bool qualifies_ = false;  // columns are written with the name of their table
-  bool common_types_ = true;
   bool failed_ = false;
 };
 

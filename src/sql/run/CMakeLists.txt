@@ -13,7 +13,7 @@ coterie_library(coterie_sql_run
           spill/spill_file.cc spill/value_set.cc write/after_events.cc write/entry_encoding.cc write/inverted_writer.cc write/merge.cc
           write/plain_remover.cc write/range_delete.cc write/sorted_entries.cc write/routing.cc write/row_changer.cc write/row_changes.cc write/storage_loader.cc
           write/table_loader.cc write/triggers.cc write/tsvector_trigger.cc
-          index/amcheck.cc index/row_entries.cc index/stale_entries.cc index/value_records.cc row_version.cc
+          index/amcheck.cc index/row_entries.cc index/value_records.cc row_version.cc
           reached_tables.cc write/logged_changes.cc write/logged_inserts.cc scan/scan_prefetcher.cc
           copy/copy_characters.cc copy/copy_fields.cc copy/copy_lines.cc copy/copy_text_reader.cc copy/copy_text_writer.cc
   DEPS coterie_sql_bind OpenSSL::Crypto)

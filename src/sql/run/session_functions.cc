@@ -202,17 +202,4 @@ std::span<const SessionFunction> SessionFunctions() {
   return kAll;
 }
 
-const SessionFunction& ClientAddressAsText() {
-  static const SessionFunction function{
-      .name = "inet_client_addr",
-      .since = 10,
-      .arguments = {},
-      .result = type_oid::kText,
-      .call = [](std::span<const Datum>, Execution& x) -> SqlResult<Datum> {
-        const std::string& address = x.session.start.client_address;
-        return address.empty() ? Datum() : Datum::Text(address);
-      }};
-  return function;
-}
-
 }  // namespace coterie::sql

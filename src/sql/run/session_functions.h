@@ -15,7 +15,4 @@ Datum SessionRecord(std::span<const SessionFunction::Output> outputs, Row values
 /// The result of a set-returning function that has these outputs.
 Datum SessionRecords(std::span<const SessionFunction::Output> outputs, std::vector<Row> rows);
 
-/// inet_client_addr() of version 10, which had no type inet.
-const SessionFunction& ClientAddressAsText();
-
 }  // namespace coterie::sql

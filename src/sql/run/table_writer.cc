@@ -85,7 +85,6 @@ TableWriter::TableWriter(const TableRules& rules, Execution& execution)
     has_deferrable_ = has_deferrable_ || entry.index->deferrable() || IsExclusion(*entry.index);
     has_inverted_ = has_inverted_ || IsInverted(*entry.index) || entry.index->records_values();
     has_value_records_ = has_value_records_ || entry.index->records_values();
-    has_stale_keys_ = has_stale_keys_ || (entry.index->unique() && entry.may_be_stale());
   }
 }
 
@@ -147,7 +146,7 @@ Task<SqlResult<TableWriter::Record>> TableWriter::RecordOf(const Row* row, std::
   const std::string row_key = out.key.substr(table_.prefix.size());
   const Frame frame{.row = row};
   for (const TableRules::Entry& rule : rules_.entries) {
-    if (rule.index->records_values() || rule.may_be_stale()) {
+    if (rule.index->records_values()) {
       if (other == nullptr || !HaveSameInputs(table_, rule, *row, *other))
         COT_CO_TRY(co_await AddDrifting(&rule, row, version, &out));
       continue;
@@ -183,28 +182,17 @@ TableWriter::Entry TableWriter::MakeEntry(const TableRules::Entry& rule, const R
 
 Task<SqlStatus> TableWriter::AddDrifting(const TableRules::Entry* rule, const Row* row,
                                          Version version, Record* out) {
-  const bool records = rule->index->records_values();
   const bool has_entry = !IsInverted(*rule->index) || IsExclusion(*rule->index);
-  if (!records && !has_entry) co_return SqlStatus();
   const std::string row_key = out->key.substr(table_.prefix.size());
   ValueRecord record;
-  if (records && version == Version::kStored && !COT_SQL_MUTANT(kRecomputesOldEntries)) {
+  if (version == Version::kStored && !COT_SQL_MUTANT(kRecomputesOldEntries)) {
     COT_CO_ASSIGN(record, co_await value_records_.Read(rule, row, row_key));
   } else {
     COT_CO_ASSIGN(record.values, co_await ComputeIndexValues(&x_, rule, row));
   }
-  if (records) out->values.emplace(rule->index, record);
+  out->values.emplace(rule->index, record);
   if (!record.values || !has_entry) co_return SqlStatus();
-  Entry entry = MakeEntry(*rule, *row, row_key, std::move(*record.values));
-  if (!records && version == Version::kStored) {
-    // The entry may not exist, so an update must write it. A unique key may even be another row's.
-    entry.value.clear();
-    if (entry.unique && !COT_SQL_MUTANT(kRemovesOthersEntry)) {
-      COT_CO_ASSIGN(const std::optional<std::string> stored, co_await x_.work.Get(entry.key));
-      if (!stored || !IsEntryOfRow(*stored, row_key)) co_return SqlStatus();
-    }
-  }
-  out->entries.push_back(std::move(entry));
+  out->entries.push_back(MakeEntry(*rule, *row, row_key, std::move(*record.values)));
   co_return SqlStatus();
 }
 
@@ -252,7 +240,6 @@ Task<SqlStatus> TableWriter::Insert(Batch* rows, std::string key) {
                   co_await RecordOf(&row, key.empty() ? KeyOf(row) : table_.prefix + key));
     records.push_back(std::move(record));
   }
-  if (has_stale_keys_) COT_CO_TRY(co_await FreeStaleKeys(records));
   bool postponed = false;
   if (x_.session.postponed_keys != nullptr && records.size() == 1 && key.empty()) {
     COT_CO_ASSIGN(postponed, co_await Postpone(&records.front(), &rows->front()));
@@ -403,7 +390,6 @@ Task<SqlStatus> TableWriter::Update(std::string key, Row before, Row* after) {
                                               moves ? nullptr : after));
   COT_CO_ASSIGN(Record now, co_await RecordOf(after, std::move(new_key), Version::kNew,
                                               moves ? nullptr : &before));
-  if (has_stale_keys_) COT_CO_TRY(co_await FreeStaleKeys({&now, 1}, &old));
 
   if (later_ != nullptr && !moves) DeferChangedEntries(old, now);
   const bool keeps_keys =

@@ -133,7 +133,7 @@ class TableWriter {
                                             const Row* other = nullptr);
   Entry MakeEntry(const TableRules::Entry& rule, const Row& row, std::string_view row_key,
                   Row values) const;
-  /// The part of RecordOf for an index that records values or may be stale.
+  /// The part of RecordOf for an index that records values.
   runtime::Task<SqlStatus> AddDrifting(const TableRules::Entry* rule, const Row* row,
                                        Version version, Record* out);
   IndexedRow IndexedRowOf(const Row& row, const Record& record) const;
@@ -159,9 +159,6 @@ class TableWriter {
     const catalog::Index* index = nullptr;
     const Row* row = nullptr;
   };
-  /// Frees the unique keys that the records need and stale entries hold. `old`: of an updated row.
-  runtime::Task<SqlStatus> FreeStaleKeys(std::span<const Record> records,
-                                         const Record* old = nullptr);
   /// Locks the keys, and then decides who has them. `inserts`: all are of new rows. Error: 23505.
   runtime::Task<SqlStatus> Take(std::vector<Claim> claims, bool inserts = false);
   runtime::Task<SqlStatus> TakeAll(const std::vector<Record>* records, const Batch* rows);
@@ -246,7 +243,6 @@ class TableWriter {
   bool has_deferrable_ = false;            // or an exclusion constraint
   bool has_inverted_ = false;  // or value records, which are written with inverted entries
   bool has_value_records_ = false;
-  bool has_stale_keys_ = false;  // a unique index may be stale
   ValueRecordReader value_records_{x_};
   bool notes_lost_keys_ = true;
   bool remembers_ = false;  // Look adds to prefetched_

@@ -13,7 +13,6 @@
 #include "sql/run/constraints/conditional_keys.h"
 #include "sql/run/constraints/exclusion.h"
 #include "sql/run/constraints/postponed_keys.h"
-#include "sql/run/index/stale_entries.h"
 #include "sql/run/large_rows.h"
 #include "sql/run/locking.h"
 #include "sql/run/row_version.h"
@@ -146,36 +145,6 @@ void TableWriter::ForgetPrefetched() {
   prefetched_.clear();
   remembers_ = false;
   if (!reserved_.empty()) x_.work.UnlockAbsent(std::exchange(reserved_, {}));
-}
-
-Task<SqlStatus> TableWriter::FreeStaleKeys(std::span<const Record> records, const Record* old) {
-  const auto is_free = [&](const std::string& key) {
-    const auto known = prefetched_.find(key);
-    return (known != prefetched_.end() && !known->second) ||
-           (old != nullptr && std::ranges::count(old->entries, key, &Entry::key) > 0);
-  };
-  for (const TableRules::Entry& rule : rules_.entries) {
-    if (!rule.may_be_stale()) continue;
-    std::vector<std::string> keys;
-    for (const Record& record : records) {
-      for (const Entry& entry : record.entries) {
-        if (entry.index == rule.index && entry.unique && !is_free(entry.key))
-          keys.push_back(entry.key);
-      }
-    }
-    COT_CO_ASSIGN(auto values, co_await x_.work.GetMany(keys));
-    for (std::size_t i = 0; i < keys.size(); ++i) {
-      if (!values[i]) continue;
-      IndexPair entry{.key = keys[i], .value = std::move(*values[i])};
-      if (old != nullptr && IsEntryOfRow(entry.value, old->key.substr(table_.prefix.size()))) {
-        COT_CO_TRY(x_.work.Remove(keys[i]));
-      } else {
-        COT_CO_TRY(co_await RemoveIfStale(&x_, &table_, &rule, std::move(entry)));
-      }
-      prefetched_.erase(keys[i]);
-    }
-  }
-  co_return SqlStatus();
 }
 
 Task<SqlStatus> TableWriter::Take(std::vector<Claim> claims, bool inserts) {
@@ -422,7 +391,6 @@ Task<SqlResult<std::optional<std::string>>> TableWriter::FindConflict(Row* row,
   COT_CO_TRY(co_await Check(row));
   COT_CO_ASSIGN(const Record record,
                 co_await RecordOf(row, table_.primary() != nullptr ? KeyOf(*row) : table_.prefix));
-  if (has_stale_keys_) COT_CO_TRY(co_await FreeStaleKeys({&record, 1}));
   const auto arbiter_keys = ArbiterKeys(record, *arbiters);
   if (!lock && arbiter_keys.size() > 1 && prefetched_.empty() && locks_unique_keys()) {
     std::vector<std::string> keys;

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "sql/bind/outdated.h"
 #include "sql/catalog/inheritance.h"
 #include "sql/serve/portal.h"
 #include "sql/serve/sql_session.h"
@@ -13,6 +14,9 @@ namespace coterie::sql {
 using runtime::Task;
 
 namespace {
+
+constexpr Duration kMigrationWait = 30s;
+constexpr Duration kMigrationPoll = 100ms;
 
 /// The partitions and children to lock before a statement runs. It locks any others when it reaches
 /// them. `variant` null: there is no plan yet. `is_last_chance`: it cannot be bound again later.
@@ -84,6 +88,8 @@ Task<SqlResult<bool>> SqlSession::CatchUp(bool between_statements) {
 Task<SqlStatus> SqlSession::PlanAndLock(Statement* statement, std::vector<Oid> parameters) {
   const catalog::Bindings* const bindings = statement->bindings;
   Variables* const variables = statement->variables;
+  runtime::World& world = state_.database.world();
+  const Instant until = world.Now() + kMigrationWait;
   for (bool has_refreshed = false;;) {
     statement->bindings = bindings;
     statement->variables = variables;
@@ -91,6 +97,15 @@ Task<SqlStatus> SqlSession::PlanAndLock(Statement* statement, std::vector<Oid> p
     if (!bound && bound.error().Is("42501") && AreRightsStale(state_) && !has_refreshed) {
       has_refreshed = true;
       COT_CO_TRY(co_await RefreshRights(&state_));
+      continue;
+    }
+    // A transaction that has done something may hold locks that the migration needs.
+    if (!bound && IsAwaitingMigration(bound.error()) && state_.depth == 0 && is_untouched() &&
+        world.Now() < until) {
+      co_await runtime::Sleep(world.executor(), kMigrationPoll);
+      COT_CO_TRY(state_.CheckRunning());
+      COT_CO_TRY(co_await CatchUp(/*between_statements=*/true));
+      COT_CO_TRY(co_await EnterToPlan());
       continue;
     }
     if (TryTableLocks(*statement)) co_return bound;

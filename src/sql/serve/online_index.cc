@@ -37,7 +37,8 @@ struct Build {
   Oid original = 0;    ///< that it is a copy of, for REINDEX
   std::string next{};  ///< the key of the row to go on at
   bool done = false;
-  std::size_t step_rows = 0;  ///< of the last step
+  std::optional<SqlError> duplicate{};  ///< of the migration: a row that it has left out
+  std::size_t step_rows = 0;            ///< of the last step
   std::optional<Backfill> job{};
 };
 
@@ -56,6 +57,20 @@ bool IndexCallsRoutines(const TableRules& rules) {
   return std::ranges::any_of(rules.entries, [&calls](const TableRules::Entry& entry) {
     return std::ranges::any_of(entry.parts, calls) || std::ranges::any_of(entry.predicate, calls);
   });
+}
+
+/// The migration goes on after a duplicate, so that the constraint still holds for new rows.
+Task<SqlStatus> IndexRows(TableWriter* writer, const Batch* rows, bool skips_duplicates,
+                          Build* build) {
+  if (!skips_duplicates) co_return co_await writer->IndexAgain(rows);
+  for (const Row& row : *rows) {
+    const Batch one(1, row);
+    SqlStatus done = co_await writer->IndexAgain(&one);
+    if (done) continue;
+    if (!done.error().Is("23505")) co_return done;
+    build->duplicate = std::move(done.error());
+  }
+  co_return SqlStatus();
 }
 
 /// Puts the next rows into the index. They stay as they are until that is committed.
@@ -87,6 +102,7 @@ Task<SqlStatus> FillSome(SqlSession* session, Build* build) {
     const UserSwitch owner(state, table.stored.security(), /*restricted=*/true);
     COT_CO_ASSIGN(const TableRules rules, RulesFor(state, found.table, build->index));
     TableWriter writer(rules, x);
+    const bool skips_duplicates = state.migrates && found.index->unique();
     // The statements of a routine run in the session's transaction.
     if (IndexCallsRoutines(rules)) COT_CO_TRY(co_await session->Enter());
     COT_CO_ASSIGN(Work::Held held, co_await LockKeys(&x, keys, txn::LockMode::kShared));
@@ -101,10 +117,10 @@ Task<SqlStatus> FillSome(SqlSession* session, Build* build) {
       row.push_back(Datum::Text(std::string_view(key).substr(table.prefix.size())));
       if (!large) continue;
       value.reset();
-      COT_CO_TRY(co_await writer.IndexAgain(&rows));
+      COT_CO_TRY(co_await IndexRows(&writer, &rows, skips_duplicates, build));
       rows.clear();
     }
-    COT_CO_TRY(co_await writer.IndexAgain(&rows));
+    COT_CO_TRY(co_await IndexRows(&writer, &rows, skips_duplicates, build));
   }
   // The index is still what it was, and so are its table's rows.
   COT_CO_ASSIGN(const std::uint64_t version,
@@ -129,7 +145,10 @@ Task<SqlStatus> Fill(SqlSession* session, Build* build) {
   for (resilience::Backoff backoff(resilience::kConflictRetry); !build->done;) {
     const SqlStatus some = co_await FillSome(session, build);
     if (session->work() != nullptr) session->Abandon();
-    if (!some && !IsRetryableConflict(some.error())) co_return some;
+    // The migration's lock timeout is meant for table locks.
+    if (!some && !IsRetryableConflict(some.error()) &&
+        !(state.migrates && some.error().Is("55P03")))
+      co_return some;
     if (some) {
       backoff.Reset();
       co_await build->job->Pace(build->step_rows);
@@ -231,6 +250,14 @@ Task<SqlResult<CommandAnswer>> CreateIndexOnline(SqlSession* session, StatementP
   const BuildLocks locks(session->schema_locks());
   COT_CO_TRY(co_await BuildIndexOnline(session, statement.get(), /*original=*/0));
   co_return CommandAnswer{.tag = "CREATE INDEX"};
+}
+
+Task<SqlStatus> FillMigratedIndex(SqlSession* session, Oid index) {
+  COT_ASSERT(session->state().migrates);
+  Build build{.index = index};
+  COT_CO_TRY(co_await Fill(session, &build));
+  if (build.duplicate) co_return std::unexpected(std::move(*build.duplicate));
+  co_return SqlStatus();
 }
 
 Task<SqlResult<CommandAnswer>> ReindexOnline(SqlSession* session, StatementPtr statement) {

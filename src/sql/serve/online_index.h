@@ -18,4 +18,8 @@ runtime::Task<SqlResult<CommandAnswer>> CreateIndexOnline(SqlSession* session,
 /// complete. If the node dies, an invalid index whose name ends with "_ccnew" is left.
 runtime::Task<SqlResult<CommandAnswer>> ReindexOnline(SqlSession* session, StatementPtr statement);
 
+/// Fills an index that the migration has marked as being built, and leaves that mark. Errors: those
+/// of its expressions; 23505, once it has all rows but the duplicates.
+runtime::Task<SqlStatus> FillMigratedIndex(SqlSession* session, Oid index);
+
 }  // namespace coterie::sql

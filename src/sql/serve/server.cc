@@ -259,6 +259,13 @@ std::shared_ptr<Database> Server::DatabaseOf(const std::string& name, ShardId id
   database->host.has_feature = [this](Feature feature) {
     return HasFeature(directory_.map()->active_version, feature);
   };
+  database->host.request_migration = [this, name] {
+    const auto request = [name](Server& server) {
+      if (server.request_migration_) server.request_migration_(name);
+    };
+    request(*this);
+    TellSiblings(request);
+  };
   database->host.catalog_of = [this](std::string other) {
     return LatestCatalogOf(std::move(other));
   };

@@ -53,6 +53,10 @@ class Server {
     services_ = std::move(services);
     services_.relay = relay_.get();
   }
+  /// `request` gets the name of a database that waits for the migration. For the first reactor's.
+  void OnMigrationWanted(std::function<void(const std::string&)> request) {
+    request_migration_ = std::move(request);
+  }
   /// Where statements put rows that do not fit in memory.
   void SetTempDir(std::string directory) { temp_dir_ = std::move(directory); }
 
@@ -144,6 +148,7 @@ class Server {
   std::shared_ptr<node::RelayClient> relay_;
   ClusterServices services_;  // without a directory: there are only tables
   std::string temp_dir_;
+  std::function<void(const std::string&)> request_migration_;
   std::shared_ptr<Siblings> siblings_;  // null: the node has one reactor
   std::size_t index_ = 0;
   const Instant started_ = world_.BootNow();

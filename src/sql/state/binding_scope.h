@@ -26,7 +26,7 @@ class BindingScope {
   static BindingScope Recording(SessionState& session, catalog::Bindings* out) {
     const auto names = CatalogNames::Recording(session.catalog, session.SearchPath(), out);
     names->rules = session.names().rules;
-    out->set_exact_names(!names->of_version_11());
+    out->set_exact_names(true);
     return {session, names};
   }
   BindingScope(const BindingScope&) = delete;

@@ -80,6 +80,8 @@ class Database {
     node::AccessControl* access = nullptr;  ///< users, and what they may do
     /// Whether the cluster's active format version has it.
     std::function<bool(Feature)> has_feature = [](Feature) { return true; };
+    /// Has a pass of the migration job begin soon. It does not suspend.
+    std::function<void()> request_migration = [] {};
     /// Whether its keyspace is gone, whether or not another one has the name by now.
     std::function<bool()> dropped = [] { return false; };
     /// Whether its keyspace is being restored from a backup.

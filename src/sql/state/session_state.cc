@@ -101,11 +101,6 @@ std::shared_ptr<const Context> SessionState::MakeContext() const {
   out->call.statement_time = statement_time;
   out->call.clock = [&world] { return TimestampNow(world); };
   out->call.search = ReadSearchSettings(settings);
-  // An empty database has the rules that its first change will record. A view's made-up catalog has
-  // no version either.
-  const bool postgres_words =
-      (catalog->version() == 0 && !maintains_view) || catalog->has_postgres_words();
-  out->call.words = postgres_words ? WordRules::kPostgres : WordRules::kVersion11;
   out->settings_revision = settings.revision();
   out->call.seeded = settings.seeded;
   out->call.random = [&world] { return world.random().Next(); };
@@ -261,17 +256,14 @@ const SessionState::Path& SessionState::PathNow() const {
   const std::string& user = CurrentUser();
   const bool own = !temporary.empty();
   const std::uint64_t stamp = PlanStamp(*this);
-  const bool of_version_11 = maintains_view;
   const bool restores_dump =
       depth == 0 && (text.empty() || text == "\"\"") && !settings.IsOn("check_function_bodies");
   if (path_.catalog == catalog && path_.text == text && path_.temporary == own &&
       path_.user == user && path_.stamp == stamp && path_.names != nullptr &&
-      path_.names->rules.of_version_11 == of_version_11 &&
       path_.names->rules.restores_dump == restores_dump) {
     return path_;
   }
   NameRules rules{.database = start.database,
-                  .of_version_11 = of_version_11,
                   .is_unbound_definition = maintains_view,
                   .restores_dump = restores_dump};
   if (!maintains_view) rules.may_use = SchemaUsageTestOf(*this);

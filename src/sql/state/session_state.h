@@ -140,6 +140,7 @@ struct SessionState {
   BindTrace* bind_trace = nullptr;
   /// It binds only the stored query of an incrementally maintained view. Set it before any lookup.
   bool maintains_view = false;
+  bool migrates = false;  ///< it is the migration's, and may bind the rules of outdated objects
 
   /// That the binder runs in while it binds a large statement; else null.
   Fiber* fiber = nullptr;

@@ -6,7 +6,7 @@ set(sql_types_sources
     identifier_parts.cc integers.cc interval_parse.cc interval_text.cc intervals.cc json_access.cc json_building.cc json_changes.cc
     json_keys.cc json_parse.cc json_print.cc json_records.cc json_subscripts.cc json_walk.cc jsonb_writer.cc key_parts.cc keys.cc letter_case.cc money.cc number_format.cc
     number_template.cc numeric.cc numeric_binary.cc numeric_functions.cc numeric_series.cc numeric_text.cc ordered_sets.cc patterns.cc pg_lsn.cc polymorphic.cc
-    quoting.cc real_text.cc reals.cc record_comparisons.cc record_text.cc reg_names.cc regex.cc regex_classes.cc regex_functions.cc resolve.cc series.cc
+    quoting.cc real_text.cc reals.cc record_comparisons.cc record_text.cc reg_names.cc regex_classes.cc regex_functions.cc resolve.cc series.cc
     size_functions.cc subscripts.cc text_form.cc texts.cc tid.cc time_arithmetic.cc time_casts.cc time_comparisons.cc time_fields.cc time_format.cc time_making.cc
     time_parts.cc time_scan.cc time_template.cc time_truncation.cc transaction_snapshots.cc transitions.cc type_methods.cc type_names.cc type_table.cc
     unicode_functions.cc user_types.cc value_parts.cc values.cc zones.cc
@@ -23,7 +23,7 @@ set(sql_types_sources
     jsonpath/tokens.cc
     network/inet.cc network/inet_text.cc network/macaddr.cc
     ranges/constructors.cc ranges/positions.cc ranges/range_functions.cc ranges/range_keys.cc ranges/range_methods.cc ranges/range_set.cc ranges/range_text.cc
-    regex/compile.cc regex/matcher.cc regex/re2_syntax.cc regex/scanner.cc regex/syntax.cc regex/variants.cc
+    regex/compile.cc regex/matcher.cc regex/options.cc regex/re2_syntax.cc regex/scanner.cc regex/syntax.cc regex/variants.cc
     search/characters.cc search/configuration.cc search/debugging.cc search/documents.cc search/excerpts.cc search/headline.cc search/headline_options.cc
     search/lexeme_text.cc search/lexizer.cc search/match.cc search/operand_order.cc search/pattern_trigrams.cc search/query_rewrite.cc search/query_syntax.cc search/rank.cc
     search/tokenizer.cc search/tokenizer_addresses.cc search/tokenizer_markup.cc search/trigram_extension.cc search/trigram_keys.cc search/trigrams.cc

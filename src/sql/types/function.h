@@ -10,7 +10,6 @@
 
 #include "sql/types/datum.h"
 #include "sql/types/error.h"
-#include "sql/types/search/word_rules.h"
 #include "sql/types/since.h"
 #include "sql/types/type.h"
 
@@ -44,7 +43,6 @@ struct CallContext {
   PatternCache* patterns = nullptr;                ///< null: each call compiles its own
   std::shared_ptr<const SearchSettings> search{};  ///< search/settings.h; null: the defaults
   std::shared_ptr<SeededRandom> seeded{};  ///< the session's, for random() alone; may be null
-  WordRules words = WordRules::kPostgres;  ///< the database's
 };
 
 /// A row of pg_proc whose result depends on its arguments and the context alone. What looks into

@@ -164,8 +164,7 @@ const Function* AsciiVariant(const Function* function) {
     return by_oid;
   }();
   const auto found = variants.find(function->oid);
-  return found == variants.end() ? PatternVariant(function, RegexDialect::kVersion9)
-                                 : &found->second;
+  return found == variants.end() ? function : &found->second;
 }
 
 const Function* AsciiKeyRanges(const Function& function) {

@@ -13,10 +13,8 @@ namespace coterie::sql {
 std::string UnicodeLower(std::string_view text);
 std::string UnicodeUpper(std::string_view text);
 
-/// lower, upper, initcap, ILIKE and the classes of regular expressions knew only ASCII letters
-/// until format version 10, and indexes, checks and generated columns that were defined then keep
-/// that meaning. Returns that variant of `function`, which has an oid of its own, or `function`
-/// itself if it has none.
+/// In the collation "C", lower, upper, initcap and ILIKE know only ASCII letters. Returns that
+/// variant of `function`, which has an oid of its own, or `function` itself if it has none.
 const Function* AsciiVariant(const Function* function);
 
 /// Lets an index on the ASCII variant of lower or upper serve `function`(x) = value. Returns a

@@ -33,15 +33,12 @@ struct RegexOptions {
   bool expanded = false;      ///< 'x': white space and comments are ignored
   enum class Syntax : std::uint8_t { kAdvanced, kExtended, kBasic };
   Syntax syntax = Syntax::kAdvanced;  ///< the others override `literal`
-  bool is_from_version_12 = false;    ///< it has a letter that earlier versions refuse
 };
 /// `options` as the letters change them. Error: 22023.
 SqlResult<RegexOptions> RegexOptionsOf(std::string_view letters, RegexOptions options = {});
 
 enum class RegexDialect : std::uint8_t {
   kUnicode,       ///< PostgreSQL's, with the classes and letter case of C.UTF-8
-  kVersion9,      ///< as kVersion11, but classes hold only ASCII, and RE2's escapes are allowed
-  kVersion11,     ///< RE2's rules for groups, word boundaries and letter case
   kAsciiClasses,  ///< PostgreSQL's in the collation "C"
   kIcuClasses,    ///< PostgreSQL's in an ICU collation
 };

@@ -102,14 +102,6 @@ UnicodeParts UnicodePartsOf(std::string_view text) {
   return parts;
 }
 
-std::optional<std::string> ClassRanges(std::string_view name, RegexDialect dialect, bool negated,
-                                       UnicodeParts parts) {
-  const icu::UnicodeSet* const found = FindClass(name, dialect);
-  if (found == nullptr) return std::nullopt;
-  icu::UnicodeSet members = *found;
-  return Re2Ranges(negated ? members.complement() : members, parts);
-}
-
 std::string Re2Ranges(const icu::UnicodeSet& members, UnicodeParts parts) {
   icu::UnicodeSet set(0, kPartBounds[0] - 1);
   for (std::size_t i = 0; i + 1 < kPartBounds.size(); ++i) {
@@ -126,8 +118,7 @@ std::string Re2Ranges(const icu::UnicodeSet& members, UnicodeParts parts) {
 const icu::UnicodeSet* FindClass(std::string_view name, RegexDialect dialect) {
   const auto& all = dialect == RegexDialect::kAsciiClasses ? AsciiClasses()
                     : dialect == RegexDialect::kIcuClasses ? IcuClasses()
-                    : dialect == RegexDialect::kUnicode    ? LibcClasses()
-                                                           : Classes();
+                                                           : LibcClasses();
   const auto found = all.find(name);
   return found == all.end() ? nullptr : &found->second;
 }

@@ -16,12 +16,7 @@ namespace coterie::sql {
 using UnicodeParts = std::uint32_t;
 UnicodeParts UnicodePartsOf(std::string_view text);
 
-/// The characters of `parts` that are in the class `name` ("alpha") of `dialect`, or with
-/// `negated` those that are not, as ranges for an RE2 bracket expression. Empty: no such class.
-std::optional<std::string> ClassRanges(std::string_view name, RegexDialect dialect, bool negated,
-                                       UnicodeParts parts);
-
-/// The same for any set.
+/// The characters of `parts` that are in the set, as ranges for an RE2 bracket expression.
 std::string Re2Ranges(const icu::UnicodeSet& members, UnicodeParts parts);
 
 /// Null: there is no class of that name.

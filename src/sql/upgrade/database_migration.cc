@@ -98,6 +98,7 @@ SqlSession& MigratedDatabase::session() {
   start.database = name_;
   start.process = process_;
   session_ = std::make_unique<SqlSession>(database_, std::move(start));
+  session_->state().migrates = true;
   // Clients queue behind a waiting request for a table lock, so it gives up and is retried.
   const bool is_set = session_->Set("lock_timeout", "2s").has_value() &&
                       session_->Set("application_name", "migration").has_value();
@@ -127,10 +128,10 @@ node::Migration DatabaseMigration(std::string_view name, MigrationHost host, Dat
   return {
       .name = name,
       .applies_to = [](const placement::Keyspace& keyspace) { return IsDatabase(&keyspace); },
-      .step = [host = std::move(host), step = std::move(step)](std::string keyspace,
-                                                               std::string from) {
-        return MigrateDatabase(host, step, std::move(keyspace), std::move(from));
-      }};
+      .step =
+          [host = std::move(host), step = std::move(step)](std::string keyspace, std::string from) {
+            return MigrateDatabase(host, step, std::move(keyspace), std::move(from));
+          }};
 }
 
 }  // namespace coterie::sql

@@ -14,6 +14,7 @@
 #include "service/views/building.h"
 #include "sql/catalog/collations.h"
 #include "sql/catalog/layout.h"
+#include "sql/catalog/old_definitions.h"
 #include "sql/types/letter_case.h"
 #include "sql/types/names.h"
 #include "sql/types/type.h"
@@ -63,7 +64,7 @@ Result<Definition::Rows> RowsOf(const placement::ClusterMap& map, const std::str
                   name, traits.name));
 }
 
-/// Null: it has none. `view` gets the database's locale and word rules. Error XX001.
+/// Null: it has none. `view` gets the database's locale. Error XX001.
 Task<Result<TablePtr>> FindTable(node::ViewHost host, const std::string* keyspace,
                                  const ViewTable* table, Definition::Mode mode,
                                  Definition* view = nullptr) {
@@ -75,10 +76,7 @@ Task<Result<TablePtr>> FindTable(node::ViewHost host, const std::string* keyspac
   COT_CO_ASSIGN(const auto items, co_await reader->Scan(entries, PrefixEnd(entries), 0));
   const auto catalog = Catalog::Read(*version, items);
   if (!catalog) co_return Refused(catalog.error());
-  if (view != nullptr) {
-    view->set_locale(LocaleOf(**catalog).SerializeAsString());
-    view->set_postgres_words((*catalog)->has_postgres_words());
-  }
+  if (view != nullptr) view->set_locale(LocaleOf(**catalog).SerializeAsString());
   const Oid schema = (*catalog)->SchemaOf(table->schema);
   TablePtr found = schema == 0 ? nullptr : (*catalog)->Find(schema, table->name);
   if (found != nullptr && found->is_partitioned() && mode == Definition::OUTBOX) co_return found;
@@ -191,6 +189,7 @@ Task<Result<Definition>> DefineView(node::ViewHost host, std::string name,
   COT_CO_TRY(keyspace::Complete({.name = name}));
   const auto tables = TablesOfView(select);
   if (!tables) co_return Refused(tables.error());
+  if (const SqlStatus plain = CheckNotConverted(select); !plain) co_return Refused(plain.error());
   const ViewTable* const table = &tables->front();
   Definition out;
   out.set_name(std::move(name));
@@ -230,7 +229,24 @@ Task<Result<Definition>> DefineView(node::ViewHost host, std::string name,
   co_return out;
 }
 
+bool IsOutdatedView(const Definition& definition) {
+  // An outbox has no rows, and would publish its records again.
+  return definition.mode() == Definition::ASYNC &&
+         MayGiveOtherResults(definition.select(),
+                             {.unicode_case = definition.unicode_case(),
+                              .common_types = definition.common_types(),
+                              .exact_text_rules = definition.exact_text_rules(),
+                              .postgres_words = definition.postgres_words()});
+}
+
 Task<Result<Definition>> RedefineView(node::ViewHost host, Definition definition) {
+  if (IsOutdatedView(definition)) {
+    ConvertText(definition.mutable_select(), /*ignores_collate=*/!definition.exact_text_rules());
+    definition.set_unicode_case(true);
+    definition.set_common_types(true);
+    definition.set_exact_text_rules(true);
+    definition.set_postgres_words(true);
+  }
   if (definition.rows() != Definition::TABLE) co_return definition;
   COT_CO_ASSIGN(const bool there, co_await LookUpColumns(host, &definition.from(0),
                                                          &definition.select(), &definition));

@@ -13,8 +13,12 @@ runtime::Task<Result<view::Definition>> DefineView(node::ViewHost host, std::str
                                                    std::vector<std::string> from,
                                                    std::string select, view::Definition::Mode mode);
 
-/// The same with the columns that its table has by now, if there is one. Errors: as DefineView,
-/// where they do not do for its SELECT any more.
+/// Whether an earlier release may have computed its rows by other rules, so that it must be
+/// rebuilt.
+bool IsOutdatedView(const view::Definition& definition);
+
+/// The same view with the columns that its table has by now, if there is one, and not outdated.
+/// Errors: as DefineView, where they do not do for its SELECT any more.
 runtime::Task<Result<view::Definition>> RedefineView(node::ViewHost host,
                                                      view::Definition definition);
 

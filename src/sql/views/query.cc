@@ -3,9 +3,8 @@
 #include <algorithm>
 #include <utility>
 
-#include "sql/bind/text_rules.h"
 #include "sql/catalog/names.h"
-#include "sql/plan/ascii_case.h"
+#include "sql/catalog/old_definitions.h"
 #include "sql/types/extensions/extension.h"
 
 namespace coterie::sql {
@@ -52,29 +51,11 @@ void PutTable(const view::Definition& definition, Oid oid, Catalog* out) {
 /// What SQL sees: the tables that the view is made from, as a catalog has them.
 CatalogPtr CatalogWith(const view::Definition& definition) {
   auto out = std::make_shared<Catalog>();
-  out->SetPostgresWords(definition.postgres_words());
   catalog::Schema schema = out->schemas().at(kPgCatalog);
   if (schema.mutable_locale()->ParseFromString(definition.locale())) out->Put(std::move(schema));
   PutTable(definition, kFirstUserOid, out.get());
   if (definition.has_joined()) PutTable(definition.joined(), kFirstUserOid + 2, out.get());
   return out;
-}
-
-/// A view keeps the letter case and the regular expressions that its rows were computed with.
-template <class View>
-void KeepTextRules(const View& view, ViewSelect& select) {
-  if (view.exact_text_rules() && view.unicode_case()) return;
-  const auto keep = [&view](std::vector<ExprPtr>& all) {
-    for (ExprPtr& one : all)
-      one = view.unicode_case() ? WithVersion11Patterns(one) : WithAsciiCase(one);
-  };
-  for (auto* const expressions : {&select.condition, &select.targets, &select.keys, &select.having})
-    keep(*expressions);
-  if (select.join) keep(select.join->refers);
-  for (KeptAggregate& aggregate : select.aggregates) {
-    keep(aggregate.call.arguments);
-    keep(aggregate.call.filter);
-  }
 }
 
 }  // namespace
@@ -98,9 +79,9 @@ SqlResult<std::unique_ptr<ViewQuery>> ViewQuery::Open(runtime::World& world, nod
                                                       const view::Definition& definition) {
   std::unique_ptr<ViewQuery> out(
       new ViewQuery(world, ranges, definition.name(), CatalogWith(definition)));
-  COT_ASSIGN(out->select_, TakeApart(out->session_, definition.select(), definition.common_types(),
-                                     definition.exact_text_rules()));
-  KeepTextRules(definition, out->select_);
+  std::string select = definition.select();
+  ConvertText(&select, /*ignores_collate=*/!definition.exact_text_rules());
+  COT_ASSIGN(out->select_, TakeApart(out->session_, select));
   if (!out->select_.join) return out;
   const std::vector<std::size_t>& compared = out->select_.join->key;
   const auto& key = definition.joined().key();
@@ -128,9 +109,7 @@ SqlResult<std::unique_ptr<ViewQuery>> ViewQuery::Open(const Database& database,
   std::unique_ptr<ViewQuery> out(
       new ViewQuery(database.world(), database.ranges(), database.keyspace(), seen));
   COT_TRY(out->session_.settings.Set("search_path", path));
-  COT_ASSIGN(out->select_,
-             TakeApart(out->session_, view.query(), view.common_types(), view.exact_text_rules()));
-  KeepTextRules(view, out->select_);
+  COT_ASSIGN(out->select_, TakeApart(out->session_, view.query()));
   return out;
 }
 

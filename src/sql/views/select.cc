@@ -268,13 +268,10 @@ SqlStatus CheckCollatedColumns(const std::string& text, const Table& table) {
   return {};
 }
 
-SqlResult<ViewSelect> TakeApart(SessionState& session, const std::string& text, bool common_types,
-                                bool collates) {
+SqlResult<ViewSelect> TakeApart(SessionState& session, const std::string& text) {
   COT_ASSIGN(const Parsed parsed, Parse(text));
   COT_TRY(SelectIn(parsed));
   Binder binder(session, text, {});
-  binder.SetCommonTypes(common_types);
-  if (!collates) binder.IgnoreCollate();  // the stored rows of older views depend on that
   COT_ASSIGN(Query query, binder.BindStatement(parsed.statement));
   COT_ASSIGN(const std::vector<Oid> parameters, binder.Parameters());
   if (!parameters.empty()) return Cannot("parameters");

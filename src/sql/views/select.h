@@ -67,9 +67,7 @@ SqlResult<std::vector<ViewTable>> TablesOfView(const std::string& select);
 SqlStatus CheckCollatedColumns(const std::string& select, const Table& table);
 
 /// Requires: `session` sees tables of those names, without indexes. Errors: of the text; 0A000
-/// names what a view cannot do. `common_types`: see Binder::SetCommonTypes.
-/// `collates`: COLLATE has an effect, as it has from format version 12 on.
-SqlResult<ViewSelect> TakeApart(SessionState& session, const std::string& select, bool common_types,
-                                bool collates);
+/// names what a view cannot do.
+SqlResult<ViewSelect> TakeApart(SessionState& session, const std::string& select);
 
 }  // namespace coterie::sql

@@ -180,9 +180,9 @@ Task<void> ViewWorker::Run() {
     const std::size_t count = view_.progress.size();
     behind_since_.assign(count, std::nullopt);
     written_.assign(count, Instant());
-    begins_anew_ = false;
-    for (std::size_t i = 0; i < count; ++i) following_.Spawn(Follow(i));
-    if (building) following_.Spawn(TakePlace());
+    begins_anew_ = IsOutdatedView(view_.definition);
+    for (std::size_t i = 0; i < count && !begins_anew_; ++i) following_.Spawn(Follow(i));
+    if (building && !begins_anew_) following_.Spawn(TakePlace());
     while (!begins_anew_) co_await changed_.Wait();
     following_.Cancel();
     const Status begun = co_await BeginAnew(building);

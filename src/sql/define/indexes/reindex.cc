@@ -124,6 +124,7 @@ catalog::Index UnfilledCopyOf(const Definer& definer, const Catalog::Index& orig
   copy.clear_constraint_oid();
   copy.clear_parent();
   copy.clear_clustered();
+  copy.clear_migration();
   copy.clear_replica_identity();
   copy.set_predicate(PredicateOf(copy));
   BeginBuilding(&copy);

@@ -103,7 +103,7 @@ catalog::Security DefinitionGuard::NewSecurity(const Catalog& now, AclKind kind,
                                                RoleId owner) const {
   catalog::Security out;
   out.set_owner(owner);
-  out.set_follows_path(!session_.names().of_version_11());
+  out.set_follows_path(true);
   if (kind == AclKind::kSequence || schema == kTemporary) out.set_exact(owner != 0);
   const catalog::DefaultAcl* const global = FindDefaultAcl(now, kPgCatalog, owner, kind);
   const catalog::DefaultAcl* const local = FindDefaultAcl(now, schema, owner, kind);
@@ -144,7 +144,7 @@ SqlStatus DefinitionGuard::AdmitEntry(const Catalog& now, Oid schema, AclKind ki
   const bool keeps = kind != AclKind::kSchema && (!object->has_security() || (fresh && !grants_));
   if (keeps && old->security.owner() != 0) *object->mutable_security() = old->security;
   // Otherwise a rename would let any older object hide a built-in one.
-  if (old->name != object->name() && object->has_security() && !session_.names().of_version_11())
+  if (old->name != object->name() && object->has_security())
     object->mutable_security()->set_follows_path(true);
   return {};
 }

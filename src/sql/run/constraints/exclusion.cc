@@ -15,7 +15,6 @@
 #include "sql/catalog/layout.h"
 #include "sql/mutants.h"
 #include "sql/run/constraints/exclusion_layout.h"
-#include "sql/run/index/stale_entries.h"
 #include "sql/run/locking.h"
 #include "sql/scoped_assign.h"
 #include "sql/state/rights.h"
@@ -183,13 +182,6 @@ class ExclusionCheck {
       if (x_.Count(1 + after.items.size())) COT_CO_TRY(co_await x_.Rest());
       for (const txn::Item& item : after.items) {
         COT_CO_ASSIGN(const bool conflicts, Conflicts(*probe, item.value()));
-        // A stale entry of the row itself would overlap the new one, and hide it from later checks.
-        if (may_be_stale_ && reader == &x_.work &&
-            (conflicts ||
-             (item.key() != probe->entry.key && IsEntryOfRow(item.value(), probe->row_key)))) {
-          COT_CO_ASSIGN(const bool was_stale, co_await RemoveStale(&item));
-          if (was_stale) continue;
-        }
         if (!conflicts) continue;
         ExclusionEntry other{.key = item.key(), .value = item.value()};
         if (reader == &x_.work) co_return other;
@@ -204,14 +196,6 @@ class ExclusionCheck {
                          .limit = static_cast<std::uint32_t>(kExclusionPageEntries.value())};
       COT_CO_ASSIGN(after, co_await ReadPage(reader, std::move(part)));
     }
-  }
-
-  Task<SqlResult<bool>> RemoveStale(const txn::Item* item) {
-    const TablePtr unowned(TablePtr(), &table_);
-    COT_CO_ASSIGN(const TableRules::Entry rule, BindStoredIndex(x_.session, unowned, index_));
-    if (!rule.may_be_stale()) co_return false;
-    IndexPair entry{.key = item->key(), .value = item->value()};
-    co_return co_await RemoveIfStale(&x_, &table_, &rule, std::move(entry));
   }
 
   SqlResult<bool> Conflicts(const ExclusionProbe& probe, std::string_view value) const {
@@ -292,7 +276,6 @@ class ExclusionCheck {
   const ExclusionLayout layout_;
   const bool written_;
   const bool shared_;  // other transactions can write to the index
-  const bool may_be_stale_ = IsComputedIndex(index_) && !index_.records_values();
   std::vector<ExclusionProbe> probes_;
   ExclusionProbe substitute_;
 };

@@ -10,6 +10,7 @@
 
 #include "base/prefix_end.h"
 #include "sql/bind/index_entry.h"
+#include "sql/bind/outdated.h"
 #include "sql/catalog/building.h"
 #include "sql/catalog/exclusion.h"
 #include "sql/catalog/inverted_layout.h"
@@ -222,6 +223,7 @@ Task<SqlResult<Datum>> CompareIndexWithTable(Row arguments, Execution* caller) {
   // The index's functions must not run with the privileges of the administrator who checks it.
   const UserSwitch owner(session, found.table->stored.security(), /*restricted=*/true);
   COT_CO_ASSIGN(TableRules::Entry rule, BindStoredIndex(session, found.table, *found.index));
+  if (rule.is_outdated) COT_CO_TRY(AwaitMigration(session, "index", found.index->name()));
   COT_CO_TRY(work.BeginStatement());
   const Row none;
   Execution x({.world = caller->world, .work = work, .session = session}, none, caller->context());

@@ -47,11 +47,6 @@ IndexPair OrderedEntryOf(const Table& table, const TableRules::Entry& rule, cons
   return {.key = std::move(encoder.key), .value = std::move(encoder.value)};
 }
 
-bool IsEntryOfRow(std::string_view value, std::string_view row_key) {
-  const SqlResult<IndexEntry> entry = DecodeEntry(value);
-  return entry && entry->row_key == row_key;
-}
-
 bool HaveSameInputs(const Table& table, const Expr& expression, const Row& a, const Row& b) {
   bool same = true;
   ForEachPlace(expression, [&](Place place) {

@@ -25,9 +25,6 @@ runtime::Task<SqlResult<std::optional<Row>>> ComputeIndexValues(Execution* x,
 IndexPair OrderedEntryOf(const Table& table, const TableRules::Entry& rule, const Row& row,
                          std::string_view row_key, Row values);
 
-/// Whether an entry's value names that row.
-bool IsEntryOfRow(std::string_view value, std::string_view row_key);
-
 /// Whether two versions of a row agree in all columns that the expression reads.
 bool HaveSameInputs(const Table& table, const Expr& expression, const Row& a, const Row& b);
 /// The same for all that an index reads or includes.

@@ -47,7 +47,6 @@ class LookupJoinCursor final : public Cursor {
   Task<SqlStatus> BeginBatch(std::size_t want) {
     batch_.clear();
     reader_.BeginBatch();
-    fetcher_.ForgetTags();
     settled_ = 0;
     const std::size_t count = std::min(left_pages_.Next(want), RowsAtOnce(x_));
     if (next_waiting_ == waiting_.size()) {

@@ -127,7 +127,6 @@ class InvertedScanCursor final : public Cursor {
     table_plan_->parts.clear();
     table_plan_->bounds = {};
     table_plan_->recheck.clear();
-    table_plan_->stale_rule.reset();
     table_scan_ = OpenStreamScan(*table_plan_, x_, frame_);
   }
 

@@ -64,17 +64,12 @@ Task<SqlStatus> RowFetcher::Next(std::span<const Row> bases, Rows* out) {
     FoundRecord record = std::move(records_[next_record_++]);
     if (record.tag == matched_tag_) continue;
     if (!plan_.covered && IsLargeRow(record.value)) {
-      const std::size_t columns = plan_.stale_rule != nullptr ? SIZE_MAX : plan_.places.size();
-      COT_CO_ASSIGN(const bool exists, co_await LoadLargeRow(&x_, &record.value, columns));
+      COT_CO_ASSIGN(const bool exists,
+                    co_await LoadLargeRow(&x_, &record.value, plan_.places.size()));
       if (!exists) continue;
     }
     bytes += record.value.size();
-    bool rechecks = !plan_.recheck.empty() && record.row_key > last_certain_;
-    if (plan_.stale_rule != nullptr) {
-      COT_CO_ASSIGN(const StaleEntryFilter::Verdict verdict, co_await JudgeEntry(&record));
-      if (verdict == StaleEntryFilter::Verdict::kRepeated) continue;
-      rechecks = !plan_.recheck.empty() && verdict == StaleEntryFilter::Verdict::kRecheck;
-    }
+    const bool rechecks = !plan_.recheck.empty() && record.row_key > last_certain_;
     BeginRow(bases, record.tag);
     COT_CO_TRY(plan_.covered ? DecodeIndexEntry(record.value) : DecodeRow(record));
     if (filters != nullptr && !RuntimeFilter::Passes(filters, row_)) continue;
@@ -108,16 +103,7 @@ Task<SqlStatus> RowFetcher::Next(std::span<const Row> bases, Rows* out) {
   co_return SqlStatus();
 }
 
-Task<SqlResult<StaleEntryFilter::Verdict>> RowFetcher::JudgeEntry(const FoundRecord* record) {
-  // Merging posting lists has already removed the repeated rows.
-  if (plan_.inverted) co_return StaleEntryFilter::Verdict::kRecheck;
-  if (!stale_filter_) stale_filter_.emplace(plan_, x_);
-  const FoundRecord& entry = entries_[entry_numbers_[next_record_ - 1]];
-  co_return co_await stale_filter_->Judge(&entry.value, &record->value, record->tag);
-}
-
 Task<SqlStatus> RowFetcher::FetchRows(std::span<const Row> bases) {
-  entry_numbers_.clear();
   records_.clear();
   next_record_ = 0;
   const std::size_t end = std::min(entries_.size(), next_entry_ + RowsAtOnce(x_));
@@ -133,7 +119,6 @@ Task<SqlStatus> RowFetcher::FetchRows(std::span<const Row> bases) {
     }
     COT_CO_ASSIGN(const IndexEntry entry, DecodeEntry(found.value));
     records_.push_back({.tag = found.tag, .row_key = std::string(entry.row_key), .value = {}});
-    if (plan_.stale_rule != nullptr) entry_numbers_.push_back(next_entry_);
   }
   co_return co_await GetRows();
 }
@@ -168,21 +153,19 @@ Task<SqlStatus> RowFetcher::GetRows() {
     *missing[i] = std::move(values[i]);
   }
   // Since an entry was read, this transaction may have removed its row, or locked it after another
-  // did. Without value records, an entry outlasts its row if its expression changes its result.
-  const bool may_go = plan_.inverted || plan_.nearest || plan_.stale_rule != nullptr ||
-                      x_.work.has_written() || x_.work.has_locked();
+  // did.
+  const bool may_go =
+      plan_.inverted || plan_.nearest || x_.work.has_written() || x_.work.has_locked();
   for (std::size_t i = 0; i < records_.size(); ++i) {
     std::optional<std::string>& value = caches ? *cached[i] : values[i];
     if (!value && !may_go) co_return Refuse("XX002", "an index entry has no row");
     if (!value) {
       records_[i].tag = SpanReader::kNoTag;
-      if (!entry_numbers_.empty()) entry_numbers_[i] = SIZE_MAX;
     } else {
       records_[i].value = caches ? std::string(*value) : std::move(*value);
     }
   }
   std::erase_if(records_, [](const FoundRecord& one) { return one.tag == SpanReader::kNoTag; });
-  std::erase(entry_numbers_, SIZE_MAX);
   std::size_t bytes = cache_bytes_;
   for (const FoundRecord& record : records_) bytes += record.value.size();
   if (!memory_.Resize(bytes)) COT_CO_TRY(co_await x_.Reserve(0));

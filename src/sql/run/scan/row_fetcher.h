@@ -8,7 +8,6 @@
 #include <unordered_map>
 #include <vector>
 
-#include "sql/run/index/stale_entries.h"
 #include "sql/run/scan/scan_prefetcher.h"
 #include "sql/run/scan/span_reader.h"
 
@@ -38,8 +37,6 @@ class RowFetcher {
   void Add(std::vector<FoundRecord> records, std::string_view last_certain = {});
   /// The same with what has been prefetched.
   void Add(ScanPrefetcher::Page page);
-  /// The tags of later records stand for other rows than before.
-  void ForgetTags() { stale_filter_.reset(); }
   bool done() const { return next_tag() == SpanReader::kNoTag; }
   /// The least tag that may have more rows.
   std::size_t next_tag() const;
@@ -53,8 +50,6 @@ class RowFetcher {
   runtime::Task<SqlStatus> FetchRows(std::span<const Row> bases);
   /// Fills in the values of records_, which have their keys. Those without a row are removed.
   runtime::Task<SqlStatus> GetRows();
-  /// Requires: the scan has a stale_rule, and `record` is the one that was taken last.
-  runtime::Task<SqlResult<StaleEntryFilter::Verdict>> JudgeEntry(const FoundRecord* record);
   void BeginRow(std::span<const Row> bases, std::size_t tag);
   SqlStatus DecodeIndexEntry(std::string_view stored);
   SqlStatus DecodeRow(const FoundRecord& record);
@@ -83,8 +78,6 @@ class RowFetcher {
   ScanPrefetcher prefetcher_{x_};
   Batch following_;  // for prefetcher_: the rows of the records before following_end_
   std::size_t following_end_ = 0;
-  std::optional<StaleEntryFilter> stale_filter_;
-  std::vector<std::size_t> entry_numbers_;  // of records_ in entries_, if the scan has a stale_rule
   // Of a join: the rows that were fetched, by their keys.
   std::unordered_map<std::string, std::optional<std::string>> cache_;
   std::size_t cache_bytes_ = 0;

@@ -26,8 +26,8 @@ bool IsPrefetchable(const TableScan& scan) {
     return test.kind == KeyTest::Kind::kAny || test.kind == KeyTest::Kind::kRanges;
   };
   // A scan that wants the rows' keys may lock them.
-  return scan.key_place < 0 && !scan.inverted && scan.stale_rule == nullptr &&
-         scan.bounds.boxes.size() == 1 && std::ranges::none_of(scan.bounds.boxes[0], makes_spans);
+  return scan.key_place < 0 && !scan.inverted && scan.bounds.boxes.size() == 1 &&
+         std::ranges::none_of(scan.bounds.boxes[0], makes_spans);
 }
 
 bool HasCorrelatedSubquery(const ExprPtr& e) {

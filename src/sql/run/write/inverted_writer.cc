@@ -72,7 +72,7 @@ class InvertedChange {
       Memory memory(x_);
       COT_CO_ASSIGN(SortedKeys removed, co_await KeysOf(&before_, part, &memory));
       COT_CO_ASSIGN(SortedKeys added, co_await KeysOf(&after_, part, &memory));
-      if (stays && !rule_.may_be_stale()) DropCommonKeys(&removed, &added);
+      if (stays) DropCommonKeys(&removed, &added);
       if (!removed.empty()) COT_CO_TRY(co_await Write(part, &removed, before_.key, Datum()));
       if (added.empty()) continue;
       COT_CO_TRY(co_await Write(part, &added, after_.key, Datum(EncodeEntry(after_.key, ""))));

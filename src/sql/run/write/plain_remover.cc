@@ -14,8 +14,8 @@ namespace coterie::sql {
 
 bool PlainRemover::Suits(const Modify& plan, const Execution& execution) {
   const auto is_plain = [&execution](const TableRules::Entry& rule) {
-    return !IsInverted(*rule.index) && !rule.index->records_values() && !rule.may_be_stale() &&
-           rule.predicate.empty() && (!rule.index->unique() || !execution.work.locks_rows());
+    return !IsInverted(*rule.index) && !rule.index->records_values() && rule.predicate.empty() &&
+           (!rule.index->unique() || !execution.work.locks_rows());
   };
   return plan.remove && plan.returning.empty() && plan.places.first == 0 &&
          std::ranges::all_of(plan.rules->entries, is_plain) &&

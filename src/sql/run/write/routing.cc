@@ -6,6 +6,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "sql/bind/outdated.h"
 #include "sql/bind/partitioning.h"
 #include "sql/state/rights.h"
 #include "sql/state/session_state.h"
@@ -55,6 +56,7 @@ Task<SqlResult<const TableTree::Member*>> RouteRow(Execution* x, const TableTree
   Row key;
   while (table->is_partitioned()) {
     COT_CO_ASSIGN(const auto* const level, PartitioningOf(x->session, *tree, *table));
+    if (level->is_outdated) COT_CO_TRY(RefuseOutdatedKey(x->session, *table));
     if (!x->TryCompute(level->key, frame, &key))
       COT_CO_TRY(co_await x->Compute(&level->key, frame, &key));
     const int found = level->map->Find(key);
@@ -71,6 +73,7 @@ Task<SqlResult<bool>> FitsPartition(Execution* x, const TableTree* tree, const R
     TablePtr parent = tree->catalog().Find(table->stored.parents(0));
     if (parent == nullptr) break;
     COT_CO_ASSIGN(const auto* const level, PartitioningOf(x->session, *tree, *parent));
+    if (level->is_outdated) COT_CO_TRY(RefuseOutdatedKey(x->session, *parent));
     if (!x->TryCompute(level->key, frame, &key))
       COT_CO_TRY(co_await x->Compute(&level->key, frame, &key));
     const int found = level->map->Find(key);

@@ -70,8 +70,6 @@ bool TableLoader::MayInsert(const Insert& plan, Execution& x, const Batch& first
     return false;
   }
   if (AreUntouched(*plan.rules, x.work, Fills::kTable)) return true;
-  // The indexes of an empty table may still have stale entries.
-  if (std::ranges::any_of(plan.rules->entries, &TableRules::Entry::may_be_stale)) return false;
   // No shard could tell that a block overlaps the writes that this transaction has buffered.
   const Table& table = *plan.rules->table;
   const bool is_copy = plan.source == nullptr;

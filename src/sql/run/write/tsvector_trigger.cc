@@ -65,8 +65,7 @@ SqlResult<Oid> ConfigurationOfTrigger(const TriggerData& data, const CatalogName
       fmt::format("text search configuration name \"{}\" must be schema-qualified", written));
 }
 
-SqlResult<TsvectorUpdate> PlanTsvectorUpdate(const TriggerData& data, const CatalogNames& names,
-                                             WordRules words) {
+SqlResult<TsvectorUpdate> PlanTsvectorUpdate(const TriggerData& data, const CatalogNames& names) {
   const catalog::Trigger& trigger = *data.trigger;
   const char* const misuse = !IsForRows(trigger) ? "must be fired for row"
                              : (trigger.type() & trigger_type::kBefore) == 0
@@ -80,7 +79,7 @@ SqlResult<TsvectorUpdate> PlanTsvectorUpdate(const TriggerData& data, const Cata
   COT_ASSIGN(out.column, FindTriggerColumn(*data.table, trigger.arguments(0), "tsvector ",
                                            type_oid::kTsvector));
   COT_ASSIGN(const Oid configuration, ConfigurationOfTrigger(data, names));
-  COT_ASSIGN(out.configuration, FindSearchConfiguration(configuration, &names, words));
+  COT_ASSIGN(out.configuration, FindSearchConfiguration(configuration, &names));
   for (int i = 2; i < trigger.arguments_size(); ++i) {
     COT_ASSIGN(const std::size_t column,
                FindTriggerColumn(*data.table, trigger.arguments(i), "", type_oid::kText));
@@ -98,8 +97,7 @@ SqlResult<TsvectorUpdate> PlanTsvectorUpdate(const TriggerData& data, const Cata
 
 runtime::Task<SqlResult<Datum>> UpdateTsvectorColumn(Execution* execution,
                                                      const TriggerData* data) {
-  COT_CO_ASSIGN(TsvectorUpdate update,
-                PlanTsvectorUpdate(*data, *execution->context()->names, execution->call.words));
+  COT_CO_ASSIGN(TsvectorUpdate update, PlanTsvectorUpdate(*data, *execution->context()->names));
   Row row = *data->new_row;
   if (!update.is_needed) co_return RecordOfRow(*data->table, row);
   Datum& vector = row[update.column];

@@ -82,7 +82,8 @@ Labels LabelsOfPath(std::string_view path) {
 std::size_t LabelBytes(std::string_view text) {
   std::size_t at = 0;
   while (const std::size_t bytes = utf8::CharacterBytes(text.substr(at))) {
-    if (text[at] != '_' && !fts::CharacterAt(text, at).is_alphanumeric()) break;
+    const fts::Character next = fts::CharacterAt(text, at, fts::LetterSet::kUnicode15);
+    if (text[at] != '_' && !next.is_alphanumeric()) break;
     at += bytes;
   }
   return at;

@@ -51,7 +51,7 @@ extern const KeyScheme kNetworkKeys;
 // These are defined beside their types.
 extern const KeyScheme kTsvectorKeys;
 extern const KeyScheme kTrigramKeys;
-extern const KeyScheme kDualTrigramKeys;  ///< the trigrams under both WordRules
+extern const KeyScheme kDualTrigramKeys;  ///< the trigrams of both LetterSets
 extern const KeyScheme kHstoreKeys;
 extern const KeyScheme kLtreeKeys;
 extern const KeyScheme kLtreeArrayKeys;

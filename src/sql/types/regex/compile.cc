@@ -9,7 +9,6 @@
 #include "base/status.h"
 #include "sql/types/regex/matcher.h"
 #include "sql/types/regex/re2_syntax.h"
-#include "sql/types/regex/version_11.h"
 #include "sql/types/text_search.h"
 #include "sql/types/texts.h"
 
@@ -32,22 +31,7 @@ SqlResult<CompiledRegexPtr> CompileForParts(std::string_view pattern, RegexOptio
                                             RegexDialect dialect, UnicodeParts parts) {
   RE2::Options how;
   how.set_log_errors(false);
-  if (dialect == RegexDialect::kVersion9 || dialect == RegexDialect::kVersion11) {
-    COT_ASSIGN(Re2Expression old, TranslateAsVersion11(pattern, options, dialect, parts, &how));
-    return std::make_shared<const CompiledRegex>(std::move(old), how);
-  }
-  SqlResult<RegexTree> parsed = ParseRegex(pattern, options, dialect);
-  if (!parsed && dialect == RegexDialect::kUnicode &&
-      parsed.error().message == RegexTooComplex().error().message) {
-    // That translation needs no tree, so it takes larger sets. Its matches are right unless they
-    // depend on word boundaries, but its groups are not.
-    SqlResult<Re2Expression> old = TranslateAsVersion11(pattern, options, dialect, parts, &how);
-    if (!old || old->text.contains("\\b") || old->text.contains("\\B")) return RegexTooComplex();
-    auto out = std::make_shared<CompiledRegex>(std::move(*old), how);
-    out->exact_groups = out->re2.NumberOfCapturingGroups() == 0;
-    return out;
-  }
-  COT_ASSIGN(RegexTree tree, std::move(parsed));
+  COT_ASSIGN(RegexTree tree, ParseRegex(pattern, options, dialect));
   COT_ASSIGN(Re2Expression expression, ToRe2(tree, parts));
   how.set_longest_match(!expression.shortest);
   auto out = std::make_shared<CompiledRegex>(std::move(expression), how);
@@ -80,7 +64,6 @@ class RegexSearch final : public Regex {
     }
     if (match.empty()) return std::nullopt;
     if (with_groups && !compiled_->exact_groups) {
-      if (compiled_->programs == nullptr) return RegexTooComplex();
       COT_ASSIGN(match, Matcher().WithGroups(match[0]));
     }
     return match;
@@ -184,17 +167,8 @@ SqlResult<std::unique_ptr<Regex>> Compile(std::string_view pattern, RegexOptions
   // Wider classes add instructions, but no more of them are active at a time.
   const auto size = static_cast<std::size_t>(compiled->re2.ProgramSize());
   // RE2 cannot be interrupted, so a search that might hold the thread for long does not start.
-  const auto is_too_large = [text](const CompiledRegex& one) {
-    const auto instructions = static_cast<std::size_t>(one.re2.ProgramSize());
-    return instructions > kSmallSize &&
-           (instructions - kSmallSize) * text.size() > kPatternStepsMax;
-  };
-  if (is_too_large(*compiled)) {
-    // Version 11 needs fewer instructions for some classes, and what it accepts stays allowed.
-    const SqlResult<CompiledRegexPtr> old =
-        CompileForParts(pattern, options, RegexDialect::kVersion11, 0);
-    if (!old || !(*old)->re2.ok() || is_too_large(**old)) return TooComplexForText(text);
-  }
+  if (size > kSmallSize && (size - kSmallSize) * text.size() > kPatternStepsMax)
+    return TooComplexForText(text);
   const UnicodeParts parts = compiled->expression.depends_on_text ? UnicodePartsOf(text) : 0;
   if (parts != 0) {
     COT_ASSIGN(compiled, patterns.Get(pattern, options, parts));

@@ -10,7 +10,6 @@
 #include "sql/types/extensions/extension.h"
 #include "sql/types/jsonpath/jsonpath.h"
 #include "sql/types/names.h"
-#include "sql/types/regex/re2_syntax.h"
 
 namespace coterie::sql {
 
@@ -113,11 +112,8 @@ const Function* PatternVariant(const Function* function, RegexDialect dialect) {
   return &all.at(original + (std::to_underlying(dialect) * kVariantOidStep));
 }
 
-bool MayDifferIn(RegexDialect dialect, const Function& function,
-                 std::span<const Datum* const> constants) {
-  // The translation of version 11 cannot divide a SIMILAR pattern into its sections.
-  if (function.name == "substring" && constants.size() == 3)
-    return dialect != RegexDialect::kVersion11;
+bool MayDifferByDialect(const Function& function, std::span<const Datum* const> constants) {
+  if (function.name == "substring" && constants.size() == 3) return true;
   if (constants.size() < 2 || constants[1] == nullptr || !constants[1]->is_text()) return true;
   const std::string_view pattern = constants[1]->text();
   if (TakesJsonpath(function))
@@ -125,17 +121,7 @@ bool MayDifferIn(RegexDialect dialect, const Function& function,
   const bool has_options = pattern.starts_with("(?") && !pattern.starts_with("(?:");
   if (has_options || pattern.starts_with("***") || MayHaveRegexFlags(function, constants))
     return true;
-  if (dialect != RegexDialect::kVersion11) return pattern.contains('\\') || pattern.contains("[:");
-  // In version 11 these classes have the characters of Unicode 15.
-  for (const std::string_view name :
-       {"\\w", "\\W", ":alnum:", ":alpha:", ":graph:", ":lower:", ":print:", ":punct:", ":word:"}) {
-    if (pattern.contains(name)) return true;
-  }
-  // Version 11 lets a quantifier under {0} decide between the longest and the shortest match.
-  if (pattern.contains("{0") && (pattern.contains('?') || !pattern.contains("{0,"))) return true;
-  const SqlResult<RegexTree> tree = ParseRegex(pattern, {}, RegexDialect::kUnicode);
-  return !tree || tree->has_word_constraints ||
-         (function.result != type_oid::kBool && !HasRe2Groups(*tree));
+  return pattern.contains('\\') || pattern.contains("[:");
 }
 
 }  // namespace coterie::sql

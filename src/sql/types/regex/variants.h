@@ -15,9 +15,8 @@ inline constexpr Oid kVariantOidStep = 1'000'000'000;
 /// that takes no regular expression.
 const Function* PatternVariant(const Function* function, RegexDialect dialect);
 
-/// False only if the call surely gives the same in `dialect` as in kUnicode, so that it needs no
-/// variant, and matches the same indexes. `constants`: its arguments; null where they vary.
-bool MayDifferIn(RegexDialect dialect, const Function& function,
-                 std::span<const Datum* const> constants);
+/// False only if the call surely gives the same in all dialects, so that it needs no variant, and
+/// matches the same indexes. `constants`: its arguments; null where they vary.
+bool MayDifferByDialect(const Function& function, std::span<const Datum* const> constants);
 
 }  // namespace coterie::sql

@@ -13,7 +13,7 @@ namespace coterie::sql::fts {
 
 namespace {
 
-/// The letters, and the marks that continue a word, under WordRules::kPostgres.
+/// The letters, and the marks that continue a word, of LetterSet::kPostgres.
 struct PostgresWordCharacters {
   icu::UnicodeSet letters = *FindClass("alpha", RegexDialect::kUnicode);
   icu::UnicodeSet marks;
@@ -37,13 +37,13 @@ struct PostgresWordCharacters {
 
 }  // namespace
 
-Character ClassifyNonAscii(std::string_view text, WordRules rules) {
+Character ClassifyNonAscii(std::string_view text, LetterSet letters) {
   using enum CharacterClass;
   const std::string_view bytes = FirstCharacterOf(text);
   const auto code = static_cast<UChar32>(CodePointOf(bytes));
   // The common alphabets have had no new characters since.
   constexpr UChar32 kFirstRecent = 0x560;
-  if (code >= kFirstRecent && rules == WordRules::kPostgres) {
+  if (code >= kFirstRecent && letters == LetterSet::kPostgres) {
     static const PostgresWordCharacters words;
     if (words.letters.contains(code) != 0) return {kLetter, bytes.size()};
     if (words.marks.contains(code) != 0) return {kMark, bytes.size()};

@@ -5,7 +5,6 @@
 #include <string>
 #include <string_view>
 
-#include "sql/types/search/word_rules.h"
 #include "sql/types/text_cursor.h"
 
 namespace coterie::sql::fts {
@@ -20,6 +19,11 @@ enum class CharacterClass : std::uint8_t {
   kLetter,  ///< outside ASCII; digits of other scripts count as letters, as in C.UTF-8
 };
 
+enum class LetterSet : std::uint8_t {
+  kPostgres,   ///< as PostgreSQL 15 with glibc 2.36, which has Unicode 14
+  kUnicode15,  ///< a superset, on which the keys of trigram indexes and stored ltree values rest
+};
+
 struct Character {
   CharacterClass kind;
   std::size_t size;
@@ -30,17 +34,17 @@ struct Character {
 };
 
 /// Requires: `text` begins with a byte outside ASCII.
-Character ClassifyNonAscii(std::string_view text, WordRules rules);
+Character ClassifyNonAscii(std::string_view text, LetterSet letters);
 
 /// The character that begins at `at`. Beyond the end it is kOther, of size 0. Sizes and white
-/// space do not depend on `rules`.
+/// space do not depend on `letters`.
 inline Character CharacterAt(std::string_view text, std::size_t at,
-                             WordRules rules = WordRules::kVersion11) {
+                             LetterSet letters = LetterSet::kPostgres) {
   using enum CharacterClass;
   if (at >= text.size()) return {kOther, 0};
   const char c = text[at];
   if (ascii::IsLetter(c)) return {kAsciiLetter, 1};
-  if ((c & 0x80) != 0) return ClassifyNonAscii(text.substr(at), rules);
+  if ((c & 0x80) != 0) return ClassifyNonAscii(text.substr(at), letters);
   return {ascii::IsDigit(c) ? kDigit : ascii::IsSpace(c) ? kSpace : kOther, 1};
 }
 

@@ -47,7 +47,7 @@ const std::unordered_set<std::string_view>* StopWordsOf(std::string_view languag
 struct BuiltInSearchTables {
   std::vector<BuiltInSearchObject> configuration_rows, dictionary_rows;
   std::map<Oid, SearchDictionary> dictionaries;
-  std::map<Oid, SearchConfiguration> configurations, configurations_of_version_11;
+  std::map<Oid, SearchConfiguration> configurations;
 
   BuiltInSearchTables() {
     dictionary_rows.push_back({kSimpleDictionary, "simple"});
@@ -60,8 +60,6 @@ struct BuiltInSearchTables {
       configuration_rows.push_back({one.configuration, std::string(one.name)});
       AddConfiguration(one);
     }
-    configurations_of_version_11 = configurations;
-    for (auto& [oid, one] : configurations_of_version_11) one.words = WordRules::kVersion11;
   }
 
   void AddStemmer(const StemmedLanguage& one) {
@@ -199,18 +197,12 @@ std::string BuiltInSearchObjectName(Oid reg_type, Oid object) {
   return found == all.end() ? "" : found->name;
 }
 
-SqlResult<SearchConfigurationPtr> FindSearchConfiguration(Oid oid, const ObjectNames* names,
-                                                          WordRules words) {
-  const BuiltInSearchTables& tables = BuiltInSearchTables::Get();
-  const auto& built_in =
-      words == WordRules::kPostgres ? tables.configurations : tables.configurations_of_version_11;
+SqlResult<SearchConfigurationPtr> FindSearchConfiguration(Oid oid, const ObjectNames* names) {
+  const auto& built_in = BuiltInSearchTables::Get().configurations;
   // It has no owner, so threads do not contend for a reference count.
   if (const auto found = built_in.find(oid); found != built_in.end())
     return SearchConfigurationPtr(SearchConfigurationPtr(), &found->second);
-  if (auto found = names != nullptr ? names->SearchConfigurationOf(oid) : nullptr) {
-    found->words = words;
-    return found;
-  }
+  if (auto found = names != nullptr ? names->SearchConfigurationOf(oid) : nullptr) return found;
   return Refuse(state::kNoObject,
                 fmt::format("text search configuration with OID {} does not exist", oid));
 }
@@ -239,7 +231,7 @@ SqlResult<SearchConfigurationPtr> TakeSearchConfiguration(Arguments& arguments,
   } else {
     COT_ASSIGN(oid, DefaultSearchConfiguration(context));
   }
-  return FindSearchConfiguration(oid, context.style.names, context.words);
+  return FindSearchConfiguration(oid, context.style.names);
 }
 
 }  // namespace coterie::sql

@@ -36,7 +36,6 @@ struct SearchDictionary {
 struct SearchConfiguration {
   /// The dictionaries to try, by the number of a token type.
   std::array<std::vector<SearchDictionary>, fts::kTokenTypeCount + 1> mappings;
-  WordRules words = WordRules::kPostgres;
 
   const std::vector<SearchDictionary>& DictionariesFor(fts::TokenType type) const {
     return mappings[std::to_underlying(type)];
@@ -65,8 +64,7 @@ SqlResult<Oid> FindBuiltInSearchObject(Oid reg_type, std::string_view name);
 std::string BuiltInSearchObjectName(Oid reg_type, Oid object);
 
 /// Built in, or else of `names`, which may be null. Error: 42704.
-SqlResult<SearchConfigurationPtr> FindSearchConfiguration(Oid oid, const ObjectNames* names,
-                                                          WordRules words);
+SqlResult<SearchConfigurationPtr> FindSearchConfiguration(Oid oid, const ObjectNames* names);
 SqlResult<SearchDictionary> FindSearchDictionary(Oid oid, const ObjectNames* names);
 /// What default_text_search_config names. Error: 42704.
 SqlResult<Oid> DefaultSearchConfiguration(const CallContext& context);

@@ -56,7 +56,7 @@ COT_SQL(SearchTokens, "ts_parse_byid ts_parse_byname") {
       {{.name = "tokid", .type = type_oid::kInt4}, {.name = "token", .type = type_oid::kText}});
   COT_TRY(fts::CheckParserArgument(a[0]));
   BoundedElements rows(context);
-  fts::Tokenizer tokens(a[1].text(), context.words);
+  fts::Tokenizer tokens(a[1].text());
   while (const std::optional<fts::Token> token = tokens.Next()) {
     const Datum type = Integer(std::to_underlying(token->type));
     if (!rows.Add(shape.Record({type, Datum::Text(token->text)}))) break;
@@ -83,7 +83,7 @@ COT_SQL(SearchDebug, "ts_debug(regconfig,text) ts_debug(text)") {
   COT_ASSIGN(const SearchConfigurationPtr configuration, TakeSearchConfiguration(a, context));
   BoundedElements rows(context);
   fts::Lexizer lexizer;
-  fts::Tokenizer tokens(a[0].text(), context.words);
+  fts::Tokenizer tokens(a[0].text());
   while (const std::optional<fts::Token> token = tokens.Next()) {
     Row listed;
     Datum chosen, lexemes;

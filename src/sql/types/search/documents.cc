@@ -58,7 +58,7 @@ class QueryWords {
   void Push(std::string_view text, LexemeFilter filter, TsqueryBuilder& out) {
     int gap = 0;  // positions since the last lexeme
     bool is_first = true;
-    Tokenizer tokens(text, configuration_.words);
+    Tokenizer tokens(text);
     while (const std::optional<Token> token = tokens.Next()) {
       const auto lexeme = lexizer_.Lexize(configuration_, *token);
       if (!lexeme) continue;
@@ -104,7 +104,7 @@ SqlResult<Datum> DocumentMatches(const Datum& document, const Datum& query,
 
 SqlResult<bool> DocumentParser::Add(std::string_view text) {
   bool has_lexeme = false;
-  Tokenizer tokens(text, configuration_.words);
+  Tokenizer tokens(text);
   while (const std::optional<Token> token = tokens.Next()) {
     if (configuration_.DictionariesFor(token->type).empty()) continue;
     const auto lexeme = lexizer_.Lexize(configuration_, *token);
@@ -158,7 +158,7 @@ COT_SQL(ToTsquery, "to_tsquery to_tsquery_byid") {
 COT_SQL(WebSearchToTsquery, "websearch_to_tsquery websearch_to_tsquery_byid") {
   COT_ASSIGN(const SearchConfigurationPtr configuration, TakeSearchConfiguration(a, context));
   fts::QueryWords words(*configuration, fts::NodeKind::kPhrase);
-  return fts::DatumOf(fts::ParseWebQuery(a[0].text(), context.words, words.AsReader()));
+  return fts::DatumOf(fts::ParseWebQuery(a[0].text(), words.AsReader()));
 }
 
 COT_SQL(PlainToTsquery, "plainto_tsquery plainto_tsquery_byid") {

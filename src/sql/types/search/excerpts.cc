@@ -25,7 +25,7 @@ void MarkedDocument::Read(std::string_view text, const SearchConfiguration& conf
   hits_of_node_.assign(query().size(), {});
   budget().Spend(query().size());
   std::int32_t position = 0;
-  Tokenizer tokens(text, configuration.words);
+  Tokenizer tokens(text);
   for (auto token = tokens.Next(); token && budget().Spend(kStepsOfItem); token = tokens.Next()) {
     if (token->text.size() > kLexemeBytesMax) continue;
     const auto lexeme = lexizer_.Lexize(configuration, *token);

@@ -27,7 +27,8 @@ using Symbol = std::string;
 using Symbols = std::set<Symbol>;
 
 Symbol SymbolOf(std::string_view character) {
-  return CharacterAt(character, 0).is_alphanumeric() ? UnicodeLower(character) : " ";
+  const Character first = CharacterAt(character, 0, LetterSet::kUnicode15);
+  return first.is_alphanumeric() ? UnicodeLower(character) : " ";
 }
 
 /// The pairs of characters that may come directly before the current point of a match.

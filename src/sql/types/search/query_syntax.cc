@@ -83,10 +83,10 @@ SqlStatus ReadBinaryOperator(TextCursor& in, std::string_view text, PendingOpera
 }
 
 /// Consumes "or" where it is a word of its own that something follows.
-bool TakeWebOr(TextCursor& in, WordRules rules) {
+bool TakeWebOr(TextCursor& in) {
   TextCursor after = in;
   if (!IsWord(after.TakeBytes(2), "or")) return false;
-  const Character next = CharacterAt(after.rest(), 0, rules);
+  const Character next = CharacterAt(after.rest(), 0);
   if (next.is_alphanumeric() || after.IsAtOneOf("-_")) return false;
   after.TakeBytes(next.size);
   SkipSpaces(after);
@@ -169,8 +169,7 @@ SqlResult<std::string> ParseQuery(std::string_view text, const OperandReader& re
   return out.Finish();
 }
 
-SqlResult<std::string> ParseWebQuery(std::string_view text, WordRules rules,
-                                     const OperandReader& read) {
+SqlResult<std::string> ParseWebQuery(std::string_view text, const OperandReader& read) {
   TsqueryBuilder out;
   PendingOperators operators(out);
   TextCursor in(text);
@@ -180,7 +179,7 @@ SqlResult<std::string> ParseWebQuery(std::string_view text, WordRules rules,
     read(TakeWebOperand(in), {}, out);
     SkipWebSeparators(in);
     if (in.done()) break;
-    COT_TRY(operators.Add(TakeWebOr(in, rules) ? NodeKind::kOr : NodeKind::kAnd));
+    COT_TRY(operators.Add(TakeWebOr(in) ? NodeKind::kOr : NodeKind::kAnd));
   }
   if (!out.failed()) operators.Close();
   return out.Finish();

@@ -5,7 +5,6 @@
 #include <string_view>
 
 #include "sql/types/search/tsquery.h"
-#include "sql/types/search/word_rules.h"
 
 namespace coterie::sql::fts {
 
@@ -19,8 +18,7 @@ using OperandReader =
 /// The syntax of tsquery and to_tsquery [PG15 §8.11.2]. Errors: 42601, 22023, 54000, 54001.
 SqlResult<std::string> ParseQuery(std::string_view text, const OperandReader& read);
 /// The syntax of websearch_to_tsquery, in which every text is valid. Errors: 54000, 54001.
-SqlResult<std::string> ParseWebQuery(std::string_view text, WordRules rules,
-                                     const OperandReader& read);
+SqlResult<std::string> ParseWebQuery(std::string_view text, const OperandReader& read);
 
 /// How tightly an operator binds; a lexeme binds tightest.
 int PrecedenceOf(NodeKind kind);

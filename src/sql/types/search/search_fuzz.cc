@@ -45,8 +45,7 @@ COT_FUZZER(sql_types_search_fuzz)(const std::uint8_t* bytes, std::size_t size) {
   const Datum document = take(), wanted = take(), options = take();
   for (const std::string_view function : {"textlike", "texticlike", "textregexeq", "texticregexeq"})
     CheckIndexFinds(kDualTrigramKeys, function, {kText, kText}, {document, wanted});
-  std::ignore =
-      fts::WordSimilarity(wanted.text(), document.text(), size % 2 == 0, WordRules::kPostgres);
+  std::ignore = fts::WordSimilarity(wanted.text(), document.text(), size % 2 == 0);
   const SqlResult<Datum> vector = CallSearchFunction("to_tsvector", {kText}, {document});
   for (const std::string_view syntax : {"to_tsquery", "websearch_to_tsquery"}) {
     const SqlResult<Datum> query = CallSearchFunction(syntax, {kText}, {wanted});

@@ -30,7 +30,7 @@ TEST(Tokenizer, DoesNotRescanFailedForms) {
   for (const std::string_view piece :
        {"a_", "1.a-", "a@", "a.bb@", "/.", "/~", "<!--", "<a '", "<a \"'", "&a", "é-1"}) {
     const std::string text = RepeatedText(piece, 100'000);
-    Tokenizer tokens(text, WordRules::kPostgres);
+    Tokenizer tokens(text);
     std::string_view last;
     while (const std::optional<Token> token = tokens.Next()) last = token->text;
     EXPECT_EQ(last.data() + last.size(), text.data() + text.size()) << piece;
@@ -85,7 +85,7 @@ TEST(TextSearch, KeepsTheFirstPositionsOfALongDocument) {
 TEST(PatternTrigrams, AreNecessaryAndSelective) {
   const auto admits = [](const KeyQuery& query, std::string_view text) {
     std::vector<std::string> keys;
-    for (const Trigram one : DistinctTrigrams(text, WordRules::kVersion11))
+    for (const Trigram one : DistinctTrigrams(text, LetterSet::kUnicode15))
       keys.push_back(BytesOfTrigram(one));
     return query.Matches(keys);
   };

@@ -65,7 +65,7 @@ Tokenizer::Extent Tokenizer::Scan() {
     found = ScanTag();
   } else if (in_script_ || first == ' ') {
     return ScanBlank();
-  } else if (CharacterAt(text_, at_, rules_).is_alphanumeric()) {
+  } else if (CharacterAt(text_, at_).is_alphanumeric()) {
     return ScanWord();
   } else if (first == '-' || first == '+') {
     found = ScanSignedNumber();
@@ -80,9 +80,9 @@ Tokenizer::Extent Tokenizer::Scan() {
 }
 
 Tokenizer::Extent Tokenizer::ScanBlank() const {
-  std::size_t end = at_ + CharacterAt(text_, at_, rules_).size;
+  std::size_t end = at_ + CharacterAt(text_, at_).size;
   while (end < text_.size() && text_[end] != '<') {
-    const Character next = CharacterAt(text_, end, rules_);
+    const Character next = CharacterAt(text_, end);
     const char c = text_[end];
     if (!in_script_ && (next.is_alphanumeric() || c == '-' || c == '+' || c == '&' || c == '/'))
       break;
@@ -94,7 +94,7 @@ Tokenizer::Extent Tokenizer::ScanBlank() const {
 Tokenizer::Run Tokenizer::RunAt(std::size_t at) const {
   Run run{Skip(at, ascii::IsLetter), Alphabet::kAscii};
   for (;;) {
-    const Character next = CharacterAt(text_, run.end, rules_);
+    const Character next = CharacterAt(text_, run.end);
     if (next.kind == CharacterClass::kDigit) {
       run.alphabet = Alphabet::kLettersAndDigits;
     } else if (next.kind == CharacterClass::kLetter || next.kind == CharacterClass::kMark) {
@@ -171,7 +171,7 @@ Tokenizer::Extent Tokenizer::ScanWord() {
 /// Words joined by hyphens. A part that is all digits ends it.
 Tokenizer::Extent Tokenizer::ScanCompound(Run first) const {
   Run whole = first;
-  while (Peek(whole.end) == '-' && CharacterAt(text_, whole.end + 1, rules_).is_alphanumeric()) {
+  while (Peek(whole.end) == '-' && CharacterAt(text_, whole.end + 1).is_alphanumeric()) {
     const Run part = RunAt(whole.end + 1);
     if (part.end == Skip(whole.end + 1, ascii::IsDigit)) break;
     whole = {part.end, std::max(whole.alphabet, part.alphabet)};
@@ -184,11 +184,11 @@ Tokenizer::Extent Tokenizer::ScanCompound(Run first) const {
 
 Tokenizer::Extent Tokenizer::ScanCompoundPart() const {
   if (text_[at_] == '-') {
-    const Character next = CharacterAt(text_, at_ + 1, rules_);
+    const Character next = CharacterAt(text_, at_ + 1);
     const bool joins = next.is_alphanumeric() || next.kind == CharacterClass::kMark;
     return joins ? Extent{TokenType::kBlank, at_ + 1} : Extent{};
   }
-  if (!CharacterAt(text_, at_, rules_).is_alphanumeric()) return {};
+  if (!CharacterAt(text_, at_).is_alphanumeric()) return {};
   const Run part = RunAt(at_);
   if (part.end == Skip(at_, ascii::IsDigit)) return {};
   constexpr TokenType kTypes[] = {TokenType::kAsciiPart, TokenType::kWordPart, TokenType::kNumPart};

@@ -6,7 +6,6 @@
 #include <span>
 #include <string_view>
 
-#include "sql/types/search/word_rules.h"
 
 namespace coterie::sql::fts {
 
@@ -58,7 +57,7 @@ struct Token {
 class Tokenizer {
  public:
   /// `text` is UTF-8, and outlives the tokens.
-  Tokenizer(std::string_view text, WordRules rules) : text_(text), rules_(rules) {}
+  explicit Tokenizer(std::string_view text) : text_(text) {}
 
   /// Nullopt: the text has ended.
   std::optional<Token> Next();
@@ -119,7 +118,6 @@ class Tokenizer {
   void NoteTagName(std::size_t end);
 
   const std::string_view text_;
-  const WordRules rules_;
   std::size_t at_ = 0;
   bool drops_rest_ = false;   // see AttributeValueEnd
   bool in_compound_ = false;  // the parts of a hyphenated word come next

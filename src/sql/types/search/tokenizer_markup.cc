@@ -10,9 +10,9 @@ namespace {
 
 bool BeginsXmlName(char c) { return ascii::IsLetter(c) || c == ':' || c == '_'; }
 
-std::size_t XmlNameEnd(std::string_view text, std::size_t at, WordRules rules) {
+std::size_t XmlNameEnd(std::string_view text, std::size_t at) {
   while (at < text.size()) {
-    const Character next = CharacterAt(text, at, rules);
+    const Character next = CharacterAt(text, at);
     if (!next.is_alphanumeric() && !std::string_view(":_.-").contains(text[at])) break;
     at += next.size;
   }
@@ -35,7 +35,7 @@ std::size_t Tokenizer::AttributeValueEnd(std::size_t at) {
     const std::size_t size = CharacterAt(text_, at).size;
     at += size;
     // PostgreSQL's parser ends without a token if the text's last character is an escaped one.
-    if (escapes && size > 0 && at == text_.size()) drops_rest_ = rules_ == WordRules::kPostgres;
+    if (escapes && size > 0 && at == text_.size()) drops_rest_ = true;
     may_escape = !escapes;
   }
   return 0;
@@ -58,7 +58,7 @@ Tokenizer::Extent Tokenizer::ScanTag() {
     return ScanAttributes(at_ + 3);
   const bool closes = Peek(at_ + 1) == '/';
   if (closes ? !ascii::IsLetter(Peek(at_ + 2)) : !BeginsXmlName(Peek(at_ + 1))) return {};
-  const std::size_t end = XmlNameEnd(text_, at_ + 2, rules_);
+  const std::size_t end = XmlNameEnd(text_, at_ + 2);
   if (Peek(end) == '/' && Peek(end + 1) == '>') return {TokenType::kTag, end + 2};
   if (Peek(end) != '>' && !CharacterAt(text_, end).is_space()) return {};
   NoteTagName(end);
@@ -87,7 +87,7 @@ Tokenizer::Extent Tokenizer::ScanAttributes(std::size_t at) {
 Tokenizer::Extent Tokenizer::ScanEntity() const {
   std::size_t begin = at_ + 1, end = begin;
   if (BeginsXmlName(Peek(begin))) {
-    end = XmlNameEnd(text_, begin, rules_);
+    end = XmlNameEnd(text_, begin);
   } else if (Peek(begin) == '#') {
     const bool is_hexadecimal = Peek(begin + 1) == 'x' || Peek(begin + 1) == 'X';
     begin += is_hexadecimal ? 2 : 1;

@@ -22,8 +22,8 @@ SqlResult<Datum> CallSimilarity(Arguments a, Types, const CallContext& context) 
   const std::string &wanted = a[kCommuted ? 1 : 0].text(), &text = a[kCommuted ? 0 : 1].text();
   COT_ASSIGN(const float similarity,
              kMeasure == Measure::kWhole
-                 ? SqlResult<float>(Similarity(wanted, text, context.words))
-                 : WordSimilarity(wanted, text, kMeasure == Measure::kStrictWord, context.words));
+                 ? SqlResult<float>(Similarity(wanted, text))
+                 : WordSimilarity(wanted, text, kMeasure == Measure::kStrictWord));
   if (kOutcome != Outcome::kReachesThreshold)
     return Datum(double{kOutcome == Outcome::kDistance ? 1 - similarity : similarity});
   const SearchSettings& settings = SearchSettingsOf(context);
@@ -38,7 +38,7 @@ SqlResult<Datum> CallShowLimit(Arguments, Types, const CallContext& context) {
 }
 
 SqlResult<Datum> CallShowTrigrams(Arguments a, Types, const CallContext& context) {
-  std::vector<Trigram> trigrams = DistinctTrigrams(a[0].text(), context.words);
+  std::vector<Trigram> trigrams = DistinctTrigrams(a[0].text());
   // PostgreSQL on x86 sorts them as signed bytes.
   std::ranges::sort(trigrams, {}, [](Trigram one) { return one ^ 0x80'8080U; });
   BoundedElements out(context);

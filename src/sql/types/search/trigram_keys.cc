@@ -1,5 +1,5 @@
 // The inverted index of gin_trgm_ops and gist_trgm_ops. Its keys are a text's trigrams.
-// Every index has those of WordRules::kVersion11, so patterns and equality search by them.
+// Every index has those of LetterSet::kUnicode15, so patterns and equality search by them.
 #include <array>
 
 #include "sql/types/inverted/key_scheme.h"
@@ -14,7 +14,7 @@ namespace fts {
 namespace {
 
 SqlStatus AddTrigramKeys(const Datum& value, Oid, std::vector<std::string>& keys) {
-  for (const Trigram trigram : DistinctTrigrams(value.text(), WordRules::kVersion11))
+  for (const Trigram trigram : DistinctTrigrams(value.text(), LetterSet::kUnicode15))
     keys.push_back(BytesOfTrigram(trigram));
   return {};
 }
@@ -22,9 +22,9 @@ SqlStatus AddTrigramKeys(const Datum& value, Oid, std::vector<std::string>& keys
 SqlStatus AddDualTrigramKeys(const Datum& value, Oid type, std::vector<std::string>& keys) {
   const std::string_view text = value.text();
   for (std::size_t at = 0; at < text.size();) {
-    const Character next = CharacterAt(text, at, WordRules::kPostgres);
-    if (!next.is_alphanumeric() && CharacterAt(text, at, WordRules::kVersion11).is_alphanumeric()) {
-      for (const Trigram trigram : DistinctTrigrams(text, WordRules::kPostgres))
+    const Character next = CharacterAt(text, at, LetterSet::kPostgres);
+    if (!next.is_alphanumeric() && CharacterAt(text, at, LetterSet::kUnicode15).is_alphanumeric()) {
+      for (const Trigram trigram : DistinctTrigrams(text, LetterSet::kPostgres))
         keys.push_back(BytesOfTrigram(trigram));
       break;
     }
@@ -55,10 +55,9 @@ KeyQuery KeysOfRegex(const KeyOperand& operand) {
 template <double SearchSettings::* kThreshold, bool kDual>
 KeyQuery KeysOfSimilarText(const KeyOperand& operand) {
   const double threshold = SearchSettingsOf(operand.context).*kThreshold;
-  const WordRules rules = operand.context.words;
-  if (threshold <= 0 || (!kDual && rules != WordRules::kVersion11)) return KeyQuery::All();
+  if (threshold <= 0 || !kDual) return KeyQuery::All();
   std::vector<KeyQuery> keys;
-  for (const Trigram trigram : DistinctTrigrams(operand.value.text(), rules))
+  for (const Trigram trigram : DistinctTrigrams(operand.value.text()))
     keys.push_back(KeyQuery::Key(BytesOfTrigram(trigram)));
   if (keys.empty()) return KeyQuery::None();
   std::size_t needed = 1;

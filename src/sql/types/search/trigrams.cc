@@ -16,12 +16,12 @@ namespace {
 
 /// Calls `visit(trigram, begins_word, ends_word)` for each trigram in order, until it gives false.
 template <class Visit>
-void ForEachTrigram(std::string_view text, WordRules rules, Visit visit) {
+void ForEachTrigram(std::string_view text, LetterSet letters, Visit visit) {
   std::string word;
   for (std::size_t at = 0; at < text.size();) {
     const std::size_t begin = at;
-    Character next = CharacterAt(text, at, rules);
-    for (; next.is_alphanumeric(); next = CharacterAt(text, at, rules)) at += next.size;
+    Character next = CharacterAt(text, at, letters);
+    for (; next.is_alphanumeric(); next = CharacterAt(text, at, letters)) at += next.size;
     if (at > begin) {
       AssignLowerCase(text.substr(begin, at - begin), word);
       word.insert(0, 2, ' ').push_back(' ');
@@ -49,18 +49,19 @@ class SimilarityWindow {
   SimilarityWindow(std::vector<Trigram> wanted, bool strict)
       : wanted_(std::move(wanted)), strict_(strict) {}
 
-  SqlResult<float> BestIn(std::string_view text, WordRules rules) {
+  SqlResult<float> BestIn(std::string_view text) {
     constexpr std::size_t kStepsOfTrigram = 24;  // which also bounds the memory
-    all_ = DistinctTrigrams(text, rules);
+    all_ = DistinctTrigrams(text);
     latest_.assign(all_.size(), kNever);
     float best = 0;
-    ForEachTrigram(text, rules, [&](Trigram trigram, bool begins_word, bool ends_word) {
-      const bool is_wanted = std::ranges::binary_search(wanted_, trigram);
-      if (!strict_ && !is_wanted && items_.empty()) return true;
-      Extend(trigram, is_wanted, begins_word);
-      if (strict_ ? ends_word : is_wanted) best = std::max(best, MoveStart());
-      return budget_.Spend(kStepsOfTrigram);
-    });
+    ForEachTrigram(text, LetterSet::kPostgres,
+                   [&](Trigram trigram, bool begins_word, bool ends_word) {
+                     const bool is_wanted = std::ranges::binary_search(wanted_, trigram);
+                     if (!strict_ && !is_wanted && items_.empty()) return true;
+                     Extend(trigram, is_wanted, begins_word);
+                     if (strict_ ? ends_word : is_wanted) best = std::max(best, MoveStart());
+                     return budget_.Spend(kStepsOfTrigram);
+                   });
     COT_TRY(budget_.Check());
     return best;
   }
@@ -132,11 +133,11 @@ std::string BytesOfTrigram(Trigram trigram) {
           static_cast<char>(trigram)};
 }
 
-std::vector<Trigram> DistinctTrigrams(std::string_view text, WordRules rules) {
+std::vector<Trigram> DistinctTrigrams(std::string_view text, LetterSet letters) {
   std::size_t limit = 1U << 16U;
   std::vector<Trigram> out;
   out.reserve(std::min(text.size() + 1, limit));
-  ForEachTrigram(text, rules, [&](Trigram trigram, bool, bool) {
+  ForEachTrigram(text, letters, [&](Trigram trigram, bool, bool) {
     if (out.size() == limit) {
       SortDistinctTrigrams(out);
       limit = std::max(limit, 2 * out.size());
@@ -148,8 +149,8 @@ std::vector<Trigram> DistinctTrigrams(std::string_view text, WordRules rules) {
   return out;
 }
 
-float Similarity(std::string_view a, std::string_view b, WordRules rules) {
-  const std::vector<Trigram> one = DistinctTrigrams(a, rules), other = DistinctTrigrams(b, rules);
+float Similarity(std::string_view a, std::string_view b) {
+  const std::vector<Trigram> one = DistinctTrigrams(a), other = DistinctTrigrams(b);
   if (one.empty() || other.empty()) return 0;
   std::size_t common = 0;
   for (auto i = one.begin(), j = other.begin(); i != one.end() && j != other.end();) {
@@ -161,11 +162,10 @@ float Similarity(std::string_view a, std::string_view b, WordRules rules) {
   return SimilarityOfCounts(common, one.size(), other.size());
 }
 
-SqlResult<float> WordSimilarity(std::string_view wanted, std::string_view text, bool strict,
-                                WordRules rules) {
-  std::vector<Trigram> trigrams = DistinctTrigrams(wanted, rules);
+SqlResult<float> WordSimilarity(std::string_view wanted, std::string_view text, bool strict) {
+  std::vector<Trigram> trigrams = DistinctTrigrams(wanted);
   if (trigrams.empty()) return 0.0F;
-  return SimilarityWindow(std::move(trigrams), strict).BestIn(text, rules);
+  return SimilarityWindow(std::move(trigrams), strict).BestIn(text);
 }
 
 }  // namespace coterie::sql::fts

@@ -1,0 +1,241 @@
+// The order of the conversions, and those that check or compute rows in one transaction.
+#include "sql/upgrade/definitions.h"
+
+#include <algorithm>
+#include <charconv>
+#include <cstddef>
+#include <cstdint>
+#include <string_view>
+#include <utility>
+#include <vector>
+
+#include "sql/catalog/inheritance.h"
+#include "sql/catalog/old_definitions.h"
+#include "sql/define/tables/table_commands.h"
+#include "sql/define/tables/table_drafts.h"
+#include "sql/define/tables/writer_locks.h"
+#include "sql/define/type_definer.h"
+#include "sql/state/prepared.h"
+#include "sql/state/rights.h"
+
+namespace coterie::sql {
+
+using runtime::Task;
+
+namespace {
+
+constexpr std::size_t kEntriesPerMigrationStep = 20;
+
+/// The first entries after `last` that have old marks, in the order of their OIDs.
+std::vector<Oid> NextOldEntries(const Catalog& catalog, Oid last) {
+  std::vector<Oid> out;
+  const auto add = [&](const auto& entries) {
+    const std::size_t limit = out.size() + kEntriesPerMigrationStep;
+    for (const auto& [oid, entry] : entries) {
+      if (out.size() == limit) break;
+      if (oid > last && HasOldMarks(catalog, oid)) out.push_back(oid);
+    }
+  };
+  add(catalog.tables());
+  add(catalog.domains());
+  add(catalog.functions());
+  std::ranges::sort(out);
+  out.resize(std::min(out.size(), kEntriesPerMigrationStep));
+  return out;
+}
+
+/// Null: it is gone, or another node has converted it.
+template <class Checks>
+catalog::Check* ConvertCheckAmong(Checks* checks, Oid oid, const Table* table, bool is_violated) {
+  const auto check = std::ranges::find(*checks, oid, &catalog::Check::oid);
+  if (check == checks->end() || !IsOutdated(table, *check)) return nullptr;
+  MarkCurrent(&*check);
+  if (is_violated && !check->not_valid()) {
+    check->set_not_valid(true);
+    check->set_failed_migration(true);
+  }
+  return &*check;
+}
+
+Task<SqlStatus> ConvertDomainCheck(Definer* definer, Oid entry, Oid oid, bool is_violated) {
+  catalog::Domain domain = *definer->current().FindDomain(entry);
+  const catalog::Check* const check =
+      ConvertCheckAmong(domain.mutable_checks(), oid, nullptr, is_violated);
+  if (check == nullptr) co_return SqlStatus();
+  COT_CO_TRY(definer->Store(domain));
+  if (check->not_valid()) co_return SqlStatus();
+  definer->Show();
+  const UserSwitch owner(definer->session(), domain.security(), /*restricted=*/true);
+  TypeDefiner types(definer);
+  co_return co_await types.ValidateDomain(entry, check);
+}
+
+Task<SqlStatus> ConvertCheck(Definer* definer, Oid entry, Oid oid, bool is_violated) {
+  if (definer->current().FindDomain(entry) != nullptr)
+    co_return co_await ConvertDomainCheck(definer, entry, oid, is_violated);
+  const TablePtr table = definer->current().Find(entry);
+  if (table == nullptr) co_return SqlStatus();
+  COT_CO_TRY(co_await CheckNoPreparedWriter(definer, entry));
+  TableDrafts drafts(*definer);
+  TableDraft& draft = drafts.Open(entry);
+  const catalog::Check* const check =
+      ConvertCheckAmong(draft.table.mutable_checks(), oid, table.get(), is_violated);
+  if (check == nullptr) co_return SqlStatus();
+  if (check->not_valid()) co_return definer->Save(draft.table);
+  ValidateCheck(*definer, *check, &draft);
+  // The check's functions must not run with the rights of the migration.
+  const UserSwitch owner(definer->session(), table->stored.security(), /*restricted=*/true);
+  co_return co_await drafts.Finish();
+}
+
+Task<SqlStatus> MigrateCheck(MigratedDatabase* database, Oid entry, Oid check) {
+  bool is_violated = false;
+  const auto convert = [&](Definer* definer) {
+    return ConvertCheck(definer, entry, check, is_violated);
+  };
+  const SqlStatus validated = co_await database->Change(convert);
+  if (validated || !IsPermanentFailure(validated.error())) co_return validated;
+  is_violated = true;
+  co_return co_await database->Change(convert);
+}
+
+/// The stored values stay. The marks make the previous release compute new ones as this one does.
+Task<SqlStatus> ConvertGeneratedColumns(Definer* definer, Oid oid) {
+  const TablePtr table = definer->current().Find(oid);
+  if (table == nullptr) co_return SqlStatus();
+  catalog::Relation copy = table->stored;
+  for (catalog::Column& column : *copy.mutable_columns()) {
+    if (IsOutdated(*table, column)) MarkCurrent(&column);
+  }
+  co_return definer->Save(std::move(copy));
+}
+
+/// Error: 23514, a row is in another partition than today's rules give it.
+Task<SqlStatus> ConvertPartitionKey(Definer* definer, Oid oid) {
+  const TablePtr table = definer->current().Find(oid);
+  if (table == nullptr || !HasOutdatedPartitionKey(*table)) co_return SqlStatus();
+  TableDrafts drafts(*definer);
+  drafts.Open(oid).table.mutable_partition_key()->mutable_bindings()->set_exact_text_rules(true);
+  for (const TablePtr& below : TableAndDescendants(definer->current(), table)) {
+    COT_CO_TRY(co_await CheckNoPreparedWriter(definer, below->oid()));
+    if (!below->is_partitioned()) drafts.Open(below->oid()).checks_bounds = true;
+  }
+  const UserSwitch owner(definer->session(), table->stored.security(), /*restricted=*/true);
+  co_return co_await drafts.Finish();
+}
+
+Task<SqlStatus> RefillInlineView(Definer* definer, Oid oid) {
+  const TablePtr view = definer->current().Find(oid);
+  if (view == nullptr || !IsOutdatedInlineView(definer->current(), *view)) co_return SqlStatus();
+  const TablePtr source = definer->current().Find(view->stored.source());
+  COT_CO_TRY(co_await CheckNoPreparedWriter(definer, source->oid()));
+  COT_CO_TRY(definer->CheckMayReadAll(source->stored));
+  const TableChange change{
+      .old = source->stored, .now = source->stored, .rebuilds = false, .verifies = true};
+  COT_CO_TRY(co_await KeepWritersOut(&definer->session(), &definer->work(), change));
+  catalog::Relation copy = view->stored;
+  copy.set_unicode_case(true);
+  copy.set_common_types(true);
+  copy.set_exact_text_rules(true);
+  COT_CO_TRY(co_await definer->PlaceAnew(&copy));
+  COT_CO_TRY(definer->Save(std::move(copy)));
+  definer->Show();
+  co_return co_await definer->FillInlineView(oid);
+}
+
+/// What fails for good stays outdated, and the next pass tries it again.
+Task<SqlStatus> TryConversion(MigratedDatabase* database, Task<SqlStatus> (*convert)(Definer*, Oid),
+                              Oid table, std::uint64_t* converted) {
+  const auto change = [convert, table](Definer* definer) { return convert(definer, table); };
+  const SqlStatus done = co_await database->Change(change);
+  if (done) ++*converted;
+  if (!done && IsPermanentFailure(done.error())) co_return SqlStatus();
+  co_return done;
+}
+
+Task<SqlStatus> MigrateTable(MigratedDatabase* database, CatalogPtr catalog, TablePtr table,
+                             std::uint64_t* converted) {
+  const Oid oid = table->oid();
+  for (const catalog::Index& index : table->stored.indexes()) {
+    COT_CO_ASSIGN(const bool rebuilt, co_await MigrateIndex(database, index.oid()));
+    if (rebuilt) ++*converted;
+  }
+  for (const catalog::Check& check : table->stored.checks()) {
+    if (!IsOutdated(table.get(), check)) continue;
+    COT_CO_TRY(co_await MigrateCheck(database, oid, check.oid()));
+    ++*converted;
+  }
+  const auto is_outdated = [&table](const catalog::Column& one) { return IsOutdated(*table, one); };
+  if (std::ranges::any_of(table->stored.columns(), is_outdated))
+    COT_CO_TRY(co_await TryConversion(database, ConvertGeneratedColumns, oid, converted));
+  if (HasOutdatedPartitionKey(*table))
+    COT_CO_TRY(co_await TryConversion(database, ConvertPartitionKey, oid, converted));
+  if (IsOutdatedInlineView(*catalog, *table))
+    COT_CO_TRY(co_await TryConversion(database, RefillInlineView, oid, converted));
+  co_return SqlStatus();
+}
+
+Task<SqlStatus> MigrateEntry(MigratedDatabase* database, Oid entry, std::uint64_t* converted) {
+  COT_CO_ASSIGN(const bool bound, co_await BindOldNames(database, entry));
+  if (bound) ++*converted;
+  COT_CO_ASSIGN(const CatalogPtr catalog, co_await database->database().LatestCatalog());
+  if (const TablePtr table = catalog->Find(entry))
+    co_return co_await MigrateTable(database, catalog, table, converted);
+  const DomainPtr domain = catalog->FindDomain(entry);
+  if (domain == nullptr) co_return SqlStatus();
+  for (const catalog::Check& check : domain->checks()) {
+    if (!IsOutdated(nullptr, check)) continue;
+    COT_CO_TRY(co_await MigrateCheck(database, entry, check.oid()));
+    ++*converted;
+  }
+  co_return SqlStatus();
+}
+
+/// A prepared transaction may stay for days, so its tables are left to a later pass.
+bool IsHeldByPrepared(const SqlStatus& done) { return !done && done.error().Is("55006"); }
+
+Task<SqlResult<node::MigrationStep>> EndDefinitionsPass(MigratedDatabase* database) {
+  COT_CO_ASSIGN(const std::vector<Row> rows,
+                co_await database->Query("SELECT count(*) FROM coterie_outdated_objects"));
+  COT_ASSERT(rows.size() == 1);
+  co_return node::MigrationStep{.unconverted = static_cast<std::uint64_t>(rows[0][0].integer())};
+}
+
+}  // namespace
+
+bool IsPermanentFailure(const SqlError& error) {
+  constexpr std::string_view kTransient[] = {"08", "40", "53",    "55006", "55P03",
+                                             "57", "58", "72000", "XX001"};
+  return std::ranges::none_of(kTransient, [&error](std::string_view prefix) {
+    return std::string_view(error.state).starts_with(prefix);
+  });
+}
+
+Task<SqlStatus> CheckNoPreparedWriter(Definer* definer, Oid table) {
+  COT_CO_ASSIGN(const auto prepared, co_await ListPrepared(&definer->work(), nullptr));
+  co_return CheckNotPrepared(*definer->current().Find(table), prepared);
+}
+
+Task<SqlResult<node::MigrationStep>> MigrateDefinitions(MigratedDatabase* database,
+                                                        std::string from) {
+  const CatalogPtr catalog = database->catalog();
+  if (!catalog->has_postgres_words()) {
+    const SqlStatus adopted = co_await database->Change(AdoptPostgresWords);
+    if (IsHeldByPrepared(adopted)) co_return co_await EndDefinitionsPass(database);
+    COT_CO_TRY(adopted);
+    co_return node::MigrationStep{.converted = 1, .next = "0"};
+  }
+  Oid last = 0;
+  std::from_chars(from.data(), from.data() + from.size(), last);
+  const std::vector<Oid> entries = NextOldEntries(*catalog, last);
+  if (entries.empty() && last == 0) co_return node::MigrationStep();
+  if (entries.empty()) co_return co_await EndDefinitionsPass(database);
+  node::MigrationStep step{.next = std::to_string(entries.back())};
+  for (const Oid entry : entries) {
+    const SqlStatus done = co_await MigrateEntry(database, entry, &step.converted);
+    if (!IsHeldByPrepared(done)) COT_CO_TRY(done);
+  }
+  co_return step;
+}
+
+}  // namespace coterie::sql

@@ -1,0 +1,39 @@
+#pragma once
+
+#include <string>
+
+#include "sql/define/definer.h"
+#include "sql/upgrade/database_migration.h"
+
+namespace coterie::sql {
+
+/// A DatabaseStep that converts the definitions of earlier releases, and what they have computed.
+runtime::Task<SqlResult<node::MigrationStep>> MigrateDefinitions(MigratedDatabase* database,
+                                                                 std::string from);
+
+// The rest is for the files of that migration.
+
+/// Whether the error says that the definition does not fit the rows, so that a retry is useless.
+bool IsPermanentFailure(const SqlError& error);
+/// Error: 55006, a prepared transaction has written the table by its present definition.
+runtime::Task<SqlStatus> CheckNoPreparedWriter(Definer* definer, Oid table);
+
+/// Gives a check, an index or a generated column the marks of today's rules.
+template <class Definition>
+void MarkCurrent(Definition* definition) {
+  definition->set_unicode_case(true);
+  definition->set_common_types(true);
+  definition->mutable_bindings()->set_exact_text_rules(true);
+}
+
+// definition_names.cc
+/// Stores the bindings that an entry lacks. Returns whether there were any.
+runtime::Task<SqlResult<bool>> BindOldNames(MigratedDatabase* database, Oid entry);
+
+// definition_indexes.cc
+/// Rebuilds the index if it needs that, and returns whether it did.
+runtime::Task<SqlResult<bool>> MigrateIndex(MigratedDatabase* database, Oid index);
+/// Gives the database PostgreSQL's word boundaries, and marks what has to be rebuilt for them.
+runtime::Task<SqlStatus> AdoptPostgresWords(Definer* definer);
+
+}  // namespace coterie::sql
