@@ -11,7 +11,7 @@ build=(
     libssl-dev libsodium-dev libprotobuf-dev protobuf-compiler libnghttp2-dev
     libabsl-dev libcli11-dev libtomlplusplus-dev libfmt-dev libsimdjson-dev libxxhash-dev libisal-dev libjemalloc-dev
     liblua5.1-0-dev libprotobuf-c-dev libcctz-dev libgmp-dev libyaml-dev
-    libstemmer-dev libcrypt-dev
+    libstemmer-dev libcrypt-dev liblzf-dev
     libmpfr-dev lua-bitop-dev liblz4-dev libsnappy-dev libzstd-dev zlib1g-dev libbz2-dev libgflags-dev libminizip-dev libpugixml-dev libldns-dev libpq-dev tzdata
 )
 # These decide which requests are valid and which bytes are stored, so every build has Debian 12's versions (docs/building.md).

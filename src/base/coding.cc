@@ -1,5 +1,6 @@
 #include "base/coding.h"
 
+#include <absl/strings/escaping.h>
 #include <isa-l/crc.h>
 
 #include <bit>
@@ -86,14 +87,7 @@ std::uint32_t Crc32c(std::string_view bytes, std::uint32_t seed) {
 }
 
 std::string Hex(std::string_view bytes) {
-  static constexpr char kDigits[] = "0123456789abcdef";
-  std::string out;
-  out.reserve(bytes.size() * 2);
-  for (const char c : bytes) {
-    out.push_back(kDigits[static_cast<unsigned char>(c) >> 4]);
-    out.push_back(kDigits[static_cast<unsigned char>(c) & 15]);
-  }
-  return out;
+  return absl::BytesToHexString({bytes.data(), bytes.size()});
 }
 
 }  // namespace coterie

@@ -6,6 +6,7 @@
 #include <optional>
 #include <string>
 #include <string_view>
+#include <vector>
 
 // Small pieces of text protocols.
 namespace coterie::text {
@@ -17,11 +18,25 @@ inline std::string_view Cut(std::string_view& text, char separator) {
   return part;
 }
 
-/// nullopt: it has anything but digits, or is too large.
-inline std::optional<std::uint64_t> ParseUnsigned(std::string_view text, int base = 10) {
-  std::uint64_t value = 0;
+/// All parts, also empty ones, so there is at least one.
+std::vector<std::string_view> Split(std::string_view text, char separator);
+/// The parts that are not empty.
+std::vector<std::string_view> SplitAtSpaces(std::string_view text);
+
+/// nullopt: it has anything but digits, after a '-' if `Int` is signed, or is out of range.
+template <class Int>
+std::optional<Int> ParseInt(std::string_view text, int base = 10) {
+  Int value = 0;
   const auto [end, error] = std::from_chars(text.begin(), text.end(), value, base);
   return error == std::errc() && end == text.end() ? std::optional(value) : std::nullopt;
+}
+inline std::optional<std::uint64_t> ParseUnsigned(std::string_view text, int base = 10) {
+  return ParseInt<std::uint64_t>(text, base);
+}
+/// Only as std::to_string writes it: not "007" or "-0".
+inline std::optional<std::int64_t> ParseCanonicalInt(std::string_view text) {
+  if (text.starts_with("-0") || (text.starts_with('0') && text.size() > 1)) return std::nullopt;
+  return ParseInt<std::int64_t>(text);
 }
 
 /// The value of a hexadecimal digit in either case; -1 for any other character.
@@ -32,18 +47,7 @@ constexpr int HexDigit(char c) {
 }
 
 /// The inverse of Hex (base/coding.h). nullopt: the length is odd, or a character is not a digit.
-inline std::optional<std::string> HexDecode(std::string_view text) {
-  if (text.size() % 2 != 0) return std::nullopt;
-  std::string out;
-  out.reserve(text.size() / 2);
-  for (std::size_t i = 0; i < text.size(); i += 2) {
-    const int high = HexDigit(text[i]);
-    const int low = HexDigit(text[i + 1]);
-    if (high < 0 || low < 0) return std::nullopt;
-    out += static_cast<char>(high << 4 | low);
-  }
-  return out;
-}
+std::optional<std::string> HexDecode(std::string_view text);
 
 /// Writes every byte as %XX, except those that URLs never reserve and those in `kept`.
 inline std::string PercentEncode(std::string_view text, std::string_view kept = "") {

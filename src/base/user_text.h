@@ -13,20 +13,15 @@ constexpr std::string_view WithoutBom(std::string_view text) {
   return text.starts_with(kBom) ? text.substr(kBom.size()) : text;
 }
 
-/// `text` without leading and trailing spaces, tabs and line ends.
-constexpr std::string_view Trimmed(std::string_view text) {
-  constexpr std::string_view kSpace = " \t\r\n";
-  text.remove_prefix(std::min(text.find_first_not_of(kSpace), text.size()));
-  return text.substr(0, text.find_last_not_of(kSpace) + 1);
+/// `text` without the leading and trailing characters that are in `set`.
+constexpr std::string_view Trimmed(std::string_view text, std::string_view set = " \t\r\n") {
+  text.remove_prefix(std::min(text.find_first_not_of(set), text.size()));
+  return text.substr(0, text.find_last_not_of(set) + 1);
 }
 
-/// `text` with ASCII letters in lower case, whatever the locale.
-inline std::string Lowercase(std::string_view text) {
-  std::string lower(text);
-  for (char& c : lower) {
-    if (c >= 'A' && c <= 'Z') c = static_cast<char>(c - 'A' + 'a');
-  }
-  return lower;
-}
+// These know only ASCII letters, whatever the locale.
+std::string Lowercase(std::string_view text);
+std::string Uppercase(std::string_view text);
+bool EqualsIgnoringCase(std::string_view a, std::string_view b);
 
 }  // namespace coterie::user_text

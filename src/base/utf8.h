@@ -8,42 +8,12 @@
 namespace coterie::utf8 {
 
 /// The bytes of the character that `text` begins with; 0 if it begins with none [RFC 3629 §4].
-inline std::size_t CharacterBytes(std::string_view text) {
-  if (text.empty()) return 0;
-  const auto first = static_cast<std::uint8_t>(text.front());
-  if (first < 0x80) return 1;
-  std::size_t bytes = 2;
-  if (first >= 0xe0) bytes = first >= 0xf0 ? 4 : 3;
-  if (first < 0xc2 || first > 0xf4 || text.size() < bytes) return 0;
-  std::uint32_t code = first & (0x7fU >> bytes);
-  for (const char c : text.substr(1, bytes - 1)) {
-    const auto next = static_cast<std::uint8_t>(c);
-    if ((next & 0xc0) != 0x80) return 0;
-    code = code << 6 | (next & 0x3fU);
-  }
-  const bool overlong = (bytes == 3 && code < 0x800) || (bytes == 4 && code < 0x10000);
-  const bool surrogate = code >= 0xd800 && code <= 0xdfff;
-  return overlong || surrogate || code > 0x10ffff ? 0 : bytes;
-}
+std::size_t CharacterBytes(std::string_view text);
 
 /// Appends the encoding of `code_point`, which is at most U+10FFFF [RFC 3629 §3].
-inline void Append(std::uint32_t code_point, std::string& out) {
-  if (code_point < 0x80) {
-    out += static_cast<char>(code_point);
-    return;
-  }
-  unsigned following = 1;
-  if (code_point >= 0x800) following = code_point >= 0x10000 ? 3 : 2;
-  // The first byte begins with a one bit for each byte of the character.
-  out += static_cast<char>((0xff80U >> following) | (code_point >> (6 * following)));
-  while (following-- > 0)
-    out += static_cast<char>(0x80U | ((code_point >> (6 * following)) & 0x3fU));
-}
+void Append(std::uint32_t code_point, std::string& out);
 
-inline bool IsValid(std::string_view text) {
-  while (const std::size_t bytes = CharacterBytes(text)) text.remove_prefix(bytes);
-  return text.empty();
-}
+bool IsValid(std::string_view text);
 
 /// The longest prefix of `text` that has at most `bytes_max` bytes and does not end inside a
 /// character. Text that is not UTF-8 loses at most three more bytes.

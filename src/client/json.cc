@@ -17,83 +17,7 @@ namespace coterie::cli {
 namespace {
 
 const Json kNullJson;
-
-/// Finds where text that simdjson rejected goes wrong; simdjson's DOM parser reports no position.
-class JsonErrorLocator {
- public:
-  explicit JsonErrorLocator(std::string_view text) : text_(text) {}
-
-  /// "line 3: invalid JSON: trailing comma"; `fallback` if the structure is sound.
-  std::string Message(std::string_view fallback) {
-    std::string_view problem = Value(0);
-    if (problem.empty() && SkipSpace()) problem = "text after the end of the document";
-    if (problem.empty()) return fmt::format("invalid JSON: {}", fallback);
-    return fmt::format("line {}: invalid JSON: {}",
-                       std::ranges::count(text_.substr(0, at_), '\n') + 1, problem);
-  }
-
- private:
-  static constexpr int kDepthMax = 1024;
-
-  /// Whether any text is left.
-  bool SkipSpace() {
-    at_ = std::min(text_.find_first_not_of(" \t\r\n", at_), text_.size());
-    return at_ < text_.size();
-  }
-  bool Next(char c) { return SkipSpace() && text_[at_] == c; }
-  std::string_view Expected(std::string_view what) {
-    if (!SkipSpace()) return "unexpected end of input";
-    return Next('/') || Next('#') ? "comments are not allowed" : what;
-  }
-
-  // Each of these reads one construct, and returns what is wrong with it or "".
-  std::string_view Value(int depth) {
-    if (depth > kDepthMax) return "nested deeper than 1024 levels";
-    if (Next('{')) return Items('}', depth);
-    if (Next('[')) return Items(']', depth);
-    if (Next('\'')) return "strings need double quotes";
-    const bool quoted = Next('"');
-    std::size_t end = quoted ? at_ + 1 : text_.find_first_of(",:]} \t\r\n/#", at_);
-    while (quoted && end < text_.size() && text_[end] != '"' && text_[end] != '\n') {
-      end += text_[end] == '\\' ? 2 : 1;
-    }
-    if (quoted && (end >= text_.size() || text_[end++] != '"')) return "unterminated string";
-    const std::string_view token = text_.substr(at_, end - at_);
-    if (token.empty()) return Expected("expected a value");
-    if (parser_.parse(MaskedJson(token).text()).error() != simdjson::SUCCESS) {
-      return quoted ? "bad escape, control character or UTF-8 in a string"
-                    : "expected a number, a quoted string, true, false or null";
-    }
-    at_ += token.size();
-    return "";
-  }
-
-  std::string_view Items(char close, int depth) {
-    ++at_;
-    while (!Next(close)) {
-      if (close == '}') {
-        if (!Next('"')) return Expected("expected a key in double quotes");
-        if (const std::string_view problem = Value(depth); !problem.empty()) return problem;
-        if (!Next(':')) return Expected("expected ':' after the key");
-        ++at_;
-      }
-      if (const std::string_view problem = Value(depth + 1); !problem.empty()) return problem;
-      if (Next(close)) break;
-      if (!Next(',')) return Expected(close == '}' ? "expected ',' or '}'" : "expected ',' or ']'");
-      const std::size_t comma = at_++;
-      if (Next(close)) {
-        at_ = comma;
-        return "trailing comma";
-      }
-    }
-    ++at_;
-    return "";
-  }
-
-  std::string_view text_;
-  std::size_t at_ = 0;
-  simdjson::dom::parser parser_;
-};
+constexpr std::string_view kInvalidJson = "invalid JSON: ";
 
 }  // namespace
 
@@ -105,7 +29,11 @@ Result<std::string> ReadDefinitionFile(const std::string& path) {
 Error InFile(const std::string& path, Error error) {
   constexpr std::string_view kLine = "line ";
   const std::string name = path == "-" ? "<stdin>" : path;
-  if (error.message.starts_with(kLine)) error.message.replace(0, kLine.size(), name + ":");
+  if (error.message.starts_with(kLine)) {
+    error.message.replace(0, kLine.size(), name + ":");
+  } else if (error.message.starts_with(kInvalidJson)) {
+    error.message.insert(0, name + ": ");
+  }
   return error;
 }
 
@@ -115,10 +43,8 @@ Result<Json> Json::Parse(std::string_view text) {
   simdjson::dom::parser parser;
   simdjson::dom::element root;
   const auto error = parser.parse(masked.text()).get(root);
-  if (error) {
-    return Fail(ErrorCode::kMalformed,
-                JsonErrorLocator(text).Message(simdjson::error_message(error)));
-  }
+  if (error)
+    return Fail(ErrorCode::kMalformed, std::string(kInvalidJson) + simdjson::error_message(error));
   // A number that is no int64 keeps its spelling in text_, and is printed with all its digits.
   const auto spelled = [](std::string spelling) {
     Json number(std::strtod(spelling.c_str(), nullptr));

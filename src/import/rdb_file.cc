@@ -42,7 +42,7 @@ void SkipModuleAuxiliary(rdb::Input& in) {
     } else if (tag == kString) {
       in.String();
     } else {
-      in.Refuse();
+      in.Fail();
     }
   }
 }
@@ -80,9 +80,9 @@ RdbStep TakeRecord(std::string& bytes, std::size_t& at, std::uint64_t& database,
   record = {};
   std::uint64_t selected = database;
   rdb::Input in(std::string_view(bytes).substr(at));
-  while (!in.damaged()) {
+  while (in.ok()) {
     const std::uint8_t type = in.Byte();
-    if (in.damaged()) break;
+    if (!in.ok()) break;
     switch (type) {
       case kEnd:
         at = bytes.size() - in.rest().size();
@@ -118,7 +118,7 @@ RdbStep TakeRecord(std::string& bytes, std::size_t& at, std::uint64_t& database,
         continue;
       case kLibrary:
         record.library = in.String();
-        if (in.damaged()) return RdbStep::kMore;
+        if (!in.ok()) return RdbStep::kMore;
         at = bytes.size() - in.rest().size();
         database = selected;
         return RdbStep::kRecord;
@@ -127,7 +127,7 @@ RdbStep TakeRecord(std::string& bytes, std::size_t& at, std::uint64_t& database,
     }
     if (!rdb::IsKnownType(type, dialect)) return RdbStep::kUnsupported;
     record.key = in.String();
-    if (in.damaged()) break;
+    if (!in.ok()) break;
     std::size_t value_at = bytes.size() - in.rest().size();
     auto value = TakeValue(type, bytes, value_at, dialect);
     if (!value) break;

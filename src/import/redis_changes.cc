@@ -5,16 +5,10 @@
 #include <initializer_list>
 #include <utility>
 
+#include "base/user_text.h"
+
 namespace coterie::cli {
 namespace {
-
-std::string LowerCase(std::string_view word) {
-  std::string lower(word);
-  for (char& c : lower) {
-    if ('A' <= c && c <= 'Z') c = static_cast<char>(c - 'A' + 'a');
-  }
-  return lower;
-}
 
 bool IsAnyOf(std::string_view word, std::initializer_list<std::string_view> names) {
   return std::ranges::find(names, word) != names.end();
@@ -37,7 +31,8 @@ std::vector<std::string> WrittenKeys(std::string_view name, const std::vector<st
       keys.push_back(words[i]);
   } else if (IsAnyOf(name, {"sort", "georadius", "georadiusbymember"})) {
     for (std::size_t i = 2; i + 1 < words.size(); ++i) {
-      if (IsAnyOf(LowerCase(words[i]), {"store", "storedist"})) keys.push_back(words[i + 1]);
+      if (IsAnyOf(user_text::Lowercase(words[i]), {"store", "storedist"}))
+        keys.push_back(words[i + 1]);
     }
   } else {
     keys.push_back(words[1]);
@@ -68,7 +63,7 @@ bool IsNewerThanTarget(std::string_view name, const RedisChange& change) {
 }  // namespace
 
 Status ChangeSelection::Add(std::span<const std::string_view> words) {
-  const std::string name = LowerCase(words.empty() ? "" : words.front());
+  const std::string name = user_text::Lowercase(words.empty() ? "" : words.front());
   // Messages reach the subscribers of the server that they were sent to.
   if (IsAnyOf(name, {"", "ping", "replconf", "publish", "spublish"})) return Ok();
   if (name == "select" && words.size() == 2) {
@@ -98,7 +93,7 @@ Status ChangeSelection::Add(std::span<const std::string_view> words) {
 void ChangeSelection::AddCopy(std::span<const std::string_view> words) {
   bool arrives = selected_;
   for (std::size_t i = 3; i + 1 < words.size(); ++i) {
-    if (LowerCase(words[i]) == "db") arrives = words[i + 1] == wanted_;
+    if (user_text::Lowercase(words[i]) == "db") arrives = words[i + 1] == wanted_;
   }
   if (!arrives) return;
   if (selected_) {
@@ -140,7 +135,7 @@ bool StaleKeys::MayBeWrong(const std::string& key, std::uint64_t time_ms) const 
 }
 
 bool StaleKeys::Observe(const RedisChange& change, std::uint64_t now_ms, std::uint64_t skew_ms) {
-  const std::string name = LowerCase(change.words.front());
+  const std::string name = user_text::Lowercase(change.words.front());
   const auto arguments = std::span(change.words).subspan(1);
   // Any argument may be a key; a value that merely equals one costs a needless copy.
   const auto may_be_wrong = [&](const std::string& word) {
@@ -177,7 +172,7 @@ void StaleKeys::UpdateDeadlines(const std::string& name, const std::vector<std::
   } else if (name == "set") {
     std::uint64_t at_ms = 0;
     for (std::size_t i = 3; i < words.size(); ++i) {
-      const std::string option = LowerCase(words[i]);
+      const std::string option = user_text::Lowercase(words[i]);
       if (option == "keepttl") return;
       if (at_ms == 0 && i + 1 < words.size()) at_ms = DeadlineOf(option, words[i + 1], now_ms);
     }

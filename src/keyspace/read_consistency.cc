@@ -8,6 +8,7 @@
 #include <optional>
 #include <utility>
 
+#include "base/user_text.h"
 #include "base/utf8.h"
 #include "keyspace/events.h"
 #include "keyspace/explain.h"
@@ -132,14 +133,6 @@ ReadOffer OfferOf(const Promise& promise, ReadLevel level) {
   return {};
 }
 
-std::string Lower(std::string_view text) {
-  std::string lower(text);
-  for (char& c : lower) {
-    if (c >= 'A' && c <= 'Z') c = static_cast<char>(c - 'A' + 'a');
-  }
-  return lower;
-}
-
 /// "bounded(500)", "bounded(500ms)" or "bounded(100versions)"; nullopt: it is none of them.
 std::optional<ReadConsistency> BoundOf(std::string_view text) {
   constexpr std::string_view kBefore = "bounded(";
@@ -169,7 +162,7 @@ std::string ToText(const ReadConsistency& read) {
 }
 
 Result<ReadConsistency> ParseReadConsistency(std::string_view text) {
-  const std::string lower = Lower(text);
+  const std::string lower = user_text::Lowercase(text);
   if (const auto bound = BoundOf(lower)) return *bound;
   for (const auto& [level, name] : kLevels) {
     if (name == lower && level != ReadLevel::kBounded) return ReadConsistency{level};

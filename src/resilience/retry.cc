@@ -5,6 +5,8 @@
 #include <charconv>
 #include <cmath>
 
+#include "base/text.h"
+
 namespace coterie::resilience {
 
 namespace {
@@ -12,10 +14,7 @@ constexpr Duration kRetryAfterMax = std::chrono::hours(1);
 
 /// Digits at a place of `text`; -1: there are none.
 int NumberAt(std::string_view text, std::size_t at, std::size_t digits) {
-  int number = -1;
-  const std::string_view part = text.substr(std::min(at, text.size()), digits);
-  const auto parsed = std::from_chars(part.data(), part.data() + part.size(), number);
-  return parsed.ec == std::errc() && parsed.ptr == part.data() + part.size() ? number : -1;
+  return text::ParseInt<int>(text.substr(std::min(at, text.size()), digits)).value_or(-1);
 }
 }  // namespace
 

@@ -6,6 +6,7 @@
 #include <cstddef>
 
 #include "base/text.h"
+#include "base/user_text.h"
 
 namespace coterie::runtime {
 namespace {
@@ -29,15 +30,11 @@ std::optional<TraceParent> ParseTraceIds(std::string_view trace, std::string_vie
   return TraceParent{*high, *low, *parent, sampled};
 }
 
-std::string_view WithoutAround(std::string_view text, std::string_view characters) {
-  text.remove_prefix(std::min(text.find_first_not_of(characters), text.size()));
-  return text.substr(0, text.find_last_not_of(characters) + 1);
-}
-
 std::optional<TraceParent> TraceParentInTags(std::string_view tags) {
   while (!tags.empty()) {
-    std::string_view tag = WithoutAround(text::Cut(tags, ','), " ");
-    if (text::Cut(tag, '=') == kTraceParentName) return ParseTraceParent(WithoutAround(tag, "'"));
+    std::string_view tag = user_text::Trimmed(text::Cut(tags, ','), " ");
+    if (text::Cut(tag, '=') == kTraceParentName)
+      return ParseTraceParent(user_text::Trimmed(tag, "'"));
   }
   return std::nullopt;
 }
@@ -47,7 +44,7 @@ std::optional<TraceParent> TraceParentInTags(std::string_view tags) {
 std::optional<TraceParent> ParseTraceParent(std::string_view text) {
   constexpr std::size_t kLengthOfVersion0 = 55;
   constexpr std::uint64_t kInvalidVersion = 0xff;
-  text = WithoutAround(text, " \t");
+  text = user_text::Trimmed(text, " \t");
   const std::size_t length = text.size();
   const auto version = ParseLowerHex(text::Cut(text, '-'), 2);
   const std::string_view trace = text::Cut(text, '-');
@@ -68,7 +65,7 @@ std::optional<TraceParent> ParseXRayHeader(std::string_view text) {
   std::string_view span;
   std::string_view sampled;
   while (!text.empty()) {
-    std::string_view value = WithoutAround(text::Cut(text, ';'), " ");
+    std::string_view value = user_text::Trimmed(text::Cut(text, ';'), " ");
     const std::string_view name = text::Cut(value, '=');
     if (name == "Root" && text::Cut(value, '-') == "1") {
       trace = text::Cut(value, '-');
@@ -87,7 +84,7 @@ std::optional<TraceParent> ParseXRayHeader(std::string_view text) {
 // cannot pass for a comment.
 std::optional<TraceParent> TraceParentInComment(std::string_view statement) {
   constexpr std::size_t kCommentBytesMax = 4096;
-  statement = WithoutAround(statement, " \t\r\n;");
+  statement = user_text::Trimmed(statement, " \t\r\n;");
   if (statement.ends_with("*/")) {
     std::string_view tail = statement.substr(0, statement.size() - 2);
     tail.remove_prefix(tail.size() - std::min(tail.size(), kCommentBytesMax));

@@ -1,6 +1,5 @@
 find_package(OpenSSL REQUIRED)
 find_package(simdjson REQUIRED)
-find_library(SODIUM sodium REQUIRED)
 
 coterie_library(coterie_security
   SOURCES audit_log.cc authority.cc aws_signature.cc config.cc context.cc credentials.cc explain.cc handshake_pool.cc owner_secret.cc saslprep.cc scram.cc seal.cc session.cc signing.cc

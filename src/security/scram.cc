@@ -8,10 +8,10 @@
 #include <openssl/sha.h>
 
 #include <algorithm>
-#include <charconv>
 #include <utility>
 
 #include "base/assert.h"
+#include "base/text.h"
 #include "security/base64.h"
 
 namespace coterie::security {
@@ -101,11 +101,8 @@ std::optional<std::string> Unescaped(std::string_view text) {
 }
 
 std::optional<std::uint32_t> Iterations(std::string_view text) {
-  std::uint32_t count = 0;
-  const char* const end = text.data() + text.size();
-  const auto read = std::from_chars(text.data(), end, count);
-  const bool whole = read.ec == std::errc() && read.ptr == end;
-  if (!whole || count < kIterationsMin || count > kIterationsMax) return std::nullopt;
+  const auto count = text::ParseInt<std::uint32_t>(text);
+  if (!count || *count < kIterationsMin || *count > kIterationsMax) return std::nullopt;
   return count;
 }
 

@@ -2,12 +2,12 @@
 
 #include <fmt/format.h>
 
-#include <charconv>
 #include <optional>
 #include <utility>
 
 #include "base/assert.h"
 #include "base/coding.h"
+#include "base/text.h"
 #include "storage/durable_dir.h"
 
 namespace coterie::storage {
@@ -20,11 +20,8 @@ constexpr std::string_view kPrefix = "engine-";
 std::optional<std::uint64_t> ParseGeneration(std::string_view name) {
   if (!name.starts_with(kPrefix)) return std::nullopt;
   name.remove_prefix(kPrefix.size());
-  std::uint64_t generation = 0;
-  const auto [end, error] = std::from_chars(name.data(), name.data() + name.size(), generation);
-  if (error != std::errc() || end != name.data() + name.size() || generation == 0)
-    return std::nullopt;
-  return generation;
+  const auto generation = text::ParseUnsigned(name);
+  return generation == 0U ? std::nullopt : generation;
 }
 
 /// "engine-<n> <CRC32C of that in hexadecimal>\n": a person can read it.

@@ -4,7 +4,6 @@
 
 #include <CLI/CLI.hpp>
 #include <algorithm>
-#include <cctype>
 #include <cstdio>
 
 #include "base/user_text.h"
@@ -46,8 +45,7 @@ OptionHelp HelpOfOption(const CLI::Option& option) {
   help.required = option.get_required();
   help.section = help.positional ? "Arguments" : option.get_group();
   if (help.positional) {
-    help.names = option.get_name(/*positional=*/true);
-    for (char& c : help.names) c = static_cast<char>(std::toupper(static_cast<unsigned char>(c)));
+    help.names = user_text::Uppercase(option.get_name(/*positional=*/true));
     if (option.get_type_name().contains(' ') && !option.get_type_name().contains(':')) {
       help.names = option.get_type_name();  // several values with different meanings
     } else if (option.get_expected_max() > 1) {

@@ -3,10 +3,10 @@
 #include <fmt/format.h>
 
 #include <algorithm>
-#include <charconv>
 #include <utility>
 #include <vector>
 
+#include "base/text.h"
 #include "keyspace/data_model.h"
 #include "keyspace/redis_database.h"
 #include "keyspace/sites.h"
@@ -27,9 +27,7 @@ std::string_view Next(std::string_view& rest, char separator) {
 }
 
 Result<std::uint32_t> ParseNumber(std::string_view text) {
-  std::uint32_t number = 0;
-  const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), number);
-  if (error == std::errc{} && end == text.data() + text.size()) return number;
+  if (const auto number = text::ParseInt<std::uint32_t>(text)) return *number;
   return Fail(ErrorCode::kInvalidConfig, fmt::format("'{}' is not a whole number", text));
 }
 

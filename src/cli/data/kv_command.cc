@@ -1,13 +1,13 @@
 // `coterie kv`: reads and writes keys without a client library.
 #include <fmt/format.h>
 
-#include <charconv>
 #include <memory>
 #include <string>
 #include <string_view>
 #include <utility>
 #include <vector>
 
+#include "base/text.h"
 #include "cli/common/command.h"
 #include "cli/common/exit_code.h"
 #include "cli/common/operator_commands.h"
@@ -68,11 +68,9 @@ Result<Json> StepOf(std::string_view text) {
   // "expect KEY" alone: that there is none.
   if (op == "expect") return std::move(step.Set("value", text.empty() ? Json() : Json(text)));
   if (op == "add") {
-    std::int64_t amount = 0;
-    const auto parsed = std::from_chars(text.data(), text.data() + text.size(), amount);
-    const bool whole_number = parsed.ec == std::errc() && parsed.ptr == text.data() + text.size();
-    if (!whole_number) return bad("the amount must be a whole number");
-    return std::move(step.Set("amount", amount));
+    const auto amount = text::ParseInt<std::int64_t>(text);
+    if (!amount) return bad("the amount must be a whole number");
+    return std::move(step.Set("amount", *amount));
   }
   return bad("the operations are get, scan, put, delete, add and expect");
 }

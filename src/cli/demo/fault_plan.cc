@@ -5,18 +5,10 @@
 #include <algorithm>
 #include <map>
 
+#include "base/text.h"
+
 namespace coterie::cli {
 namespace {
-
-std::vector<std::string> Split(std::string_view text, char separator) {
-  std::vector<std::string> parts;
-  for (;;) {
-    const std::size_t end = std::min(text.find(separator), text.size());
-    parts.emplace_back(text.substr(0, end));
-    if (end == text.size()) return parts;
-    text.remove_prefix(end + 1);
-  }
-}
 
 /// The links for which `cut` holds, given the positions of their nodes.
 Result<std::vector<Link>> LinksWhere(std::string_view fault, std::size_t nodes_min,
@@ -61,9 +53,9 @@ Result<std::vector<Link>> MinorityLinks(const std::vector<std::string>& nodes) {
 Result<std::vector<Link>> PartitionLinks(std::string_view text,
                                          const std::vector<std::string>& nodes) {
   std::map<std::string, std::size_t> group_of;
-  const std::vector<std::string> groups = Split(text, '|');
+  const std::vector<std::string_view> groups = text::Split(text, '|');
   for (std::size_t group = 0; group < groups.size(); ++group) {
-    for (const std::string& name : Split(groups[group], ',')) {
+    for (const std::string_view name : text::Split(groups[group], ',')) {
       if (std::ranges::find(nodes, name) == nodes.end()) {
         return Fail(ErrorCode::kInvalidArgument, fmt::format("There is no node '{}'.", name));
       }

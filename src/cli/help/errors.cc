@@ -8,6 +8,7 @@
 #include <vector>
 
 #include "base/status.h"
+#include "base/user_text.h"
 #include "cli/common/command.h"
 #include "cli/common/exit_code.h"
 #include "cli/common/output_format.h"
@@ -54,7 +55,7 @@ int ShowAll(OutputFormat format) {
 
 /// "cot-7" and "7" are what people type.
 std::string Normalised(std::string text) {
-  std::ranges::transform(text, text.begin(), [](unsigned char c) { return std::toupper(c); });
+  text = user_text::Uppercase(text);
   if (text.starts_with("COT-")) text.erase(0, 4);
   if (text.size() < 4) text.insert(0, 4 - text.size(), '0');
   return "COT-" + text;

@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "base/coding.h"
+#include "base/varint_reader.h"
 
 namespace coterie::pbft {
 namespace {
@@ -71,41 +72,31 @@ void Put(std::string& out, const Covered& r) { PutVarint(out, r.sequence.value);
 
 // -- reading: the same, and once something is wrong nothing more is read --------------------------
 
-class Reader {
+class Reader : public VarintReader {
  public:
-  explicit Reader(std::string_view in) : in_(in) {}
+  using VarintReader::VarintReader;
 
-  std::uint64_t Number() {
-    const auto read = ok_ ? GetVarint(in_) : std::nullopt;
-    ok_ = read.has_value();
-    return read.value_or(0);
-  }
-  std::string Text() {
-    const auto read = ok_ ? GetLengthPrefixed(in_) : std::nullopt;
-    ok_ = read.has_value();
-    return std::string(read.value_or(""));
-  }
   template <class Id>
   void Get(Id& id)
     requires requires { id.value; }
   {
-    id.value = Number();
+    id.value = Varint();
   }
-  void Get(bool& flag) { flag = Number() != 0; }
-  void Get(std::string& text) { text = Text(); }
+  void Get(bool& flag) { flag = Varint() != 0; }
+  void Get(std::string& text) { text = View(); }
   template <class Item>
   void Get(std::vector<Item>& list) {
-    const std::uint64_t count = Number();
-    if (count > in_.size()) ok_ = false;  // each takes a byte at least
-    for (std::uint64_t i = 0; ok_ && i < count; ++i) Get(list.emplace_back());
+    const std::uint64_t count = Varint();
+    if (count > rest().size()) Fail();  // each takes a byte at least
+    for (std::uint64_t i = 0; ok() && i < count; ++i) Get(list.emplace_back());
   }
   void Get(std::pair<NodeId, std::string>& signature) {
     Get(signature.first);
     Get(signature.second);
   }
   void Get(Statement& s) {
-    const std::uint64_t phase = Number();
-    ok_ = ok_ && phase >= 1 && phase <= 3;
+    const std::uint64_t phase = Varint();
+    if (phase < 1 || phase > 3) Fail();
     s.phase = static_cast<Phase>(phase);
     Get(s.view);
     Get(s.sequence);
@@ -123,7 +114,7 @@ class Reader {
   }
   void Get(BatchPtr& b) {
     Batch batch;
-    batch.time_ms = Number();
+    batch.time_ms = Varint();
     Get(batch.requests);
     b = std::make_shared<const Batch>(std::move(batch));
   }
@@ -143,11 +134,11 @@ class Reader {
     Get(m.view);
     Get(m.changes);
     Get(m.signature);
-    ok_ = ok_ && !m.changes.empty();
+    if (m.changes.empty()) Fail();
   }
   void Get(Progress& m) {
     Get(m.view);
-    const std::uint64_t flags = Number();
+    const std::uint64_t flags = Varint();
     m.changing = (flags & kChanging) != 0;
     m.complains = (flags & kComplains) != 0;
     Get(m.executed);
@@ -175,12 +166,6 @@ class Reader {
   }
   void Get(Changing& r) { Get(r.view); }
   void Get(Covered& r) { Get(r.sequence); }
-
-  bool whole() const { return ok_ && in_.empty(); }
-
- private:
-  std::string_view in_;
-  bool ok_ = true;
 };
 
 template <class T>
@@ -188,7 +173,7 @@ std::optional<T> Whole(std::string_view bytes) {
   Reader reader(bytes);
   T value;
   reader.Get(value);
-  if (!reader.whole()) return std::nullopt;
+  if (!reader.Finished()) return std::nullopt;
   return value;
 }
 
@@ -271,7 +256,7 @@ std::optional<Contradiction> DecodeContradiction(std::string_view bytes) {
   Contradiction read;
   reader.Get(read.first);
   reader.Get(read.second);
-  if (!reader.whole()) return std::nullopt;
+  if (!reader.Finished()) return std::nullopt;
   return read;
 }
 

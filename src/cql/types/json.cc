@@ -54,11 +54,6 @@ CqlStatus CheckJson(std::string_view json) {
   return {};
 }
 
-std::string_view Trim(std::string_view json) {
-  json.remove_prefix(json.find_first_not_of(" \t\r\n"));
-  return json.substr(0, json.find_last_not_of(" \t\r\n") + 1);
-}
-
 CqlResult<Value> Convert(const Type& type, std::string_view json);
 
 CqlResult<Values> ConvertParts(const Type& type, std::string_view json) {
@@ -90,7 +85,8 @@ CqlResult<Value> Convert(const Type& type, std::string_view json) {
     COT_ASSIGN(const std::string text, Unquote(json));
     if (type.is_scalar()) return ParseScalar(type, text);
     COT_TRY(CheckJson(text));
-    if (sql::KindOfJson(Trim(text)) != '"') return Convert(type, Trim(text));
+    if (sql::KindOfJson(user_text::Trimmed(text)) != '"')
+      return Convert(type, user_text::Trimmed(text));
   } else if (kind == '-' ? type.is_number() || type.id == TypeId::kTimestamp
                          : (kind == 't' || kind == 'f') && type.id == TypeId::kBoolean) {
     return ParseScalar(type, json);
@@ -134,14 +130,15 @@ CqlResult<std::string> ToJson(const Type& type, const Value& value) {
 
 CqlResult<Value> FromJson(const Type& type, std::string_view json) {
   COT_TRY(CheckJson(json));
-  return Convert(type, Trim(json));
+  return Convert(type, user_text::Trimmed(json));
 }
 
 CqlResult<std::vector<std::pair<std::string, std::string>>> SplitJsonObject(std::string_view json) {
   COT_TRY(CheckJson(json));
-  if (sql::KindOfJson(Trim(json)) != '{') return Invalid("Could not decode JSON string as a map");
+  if (sql::KindOfJson(user_text::Trimmed(json)) != '{')
+    return Invalid("Could not decode JSON string as a map");
   std::vector<std::pair<std::string, std::string>> members;
-  for (sql::JsonWalk walk(Trim(json)); walk.Next();) {
+  for (sql::JsonWalk walk(user_text::Trimmed(json)); walk.Next();) {
     COT_ASSIGN(std::string name, IdentifierOf(walk.key()));
     members.emplace_back(std::move(name), walk.value());
   }

@@ -50,9 +50,7 @@ struct Scanner {
 
 std::optional<std::int64_t> ParseInteger(std::string_view text) {
   if (text.starts_with('+')) text.remove_prefix(1);
-  std::int64_t number = 0;
-  const auto [end, error] = std::from_chars(text.begin(), text.end(), number);
-  return error == std::errc() && end == text.end() ? std::optional(number) : std::nullopt;
+  return coterie::text::ParseInt<std::int64_t>(text);
 }
 
 /// Days since 1970.

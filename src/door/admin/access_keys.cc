@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "base/coding.h"
+#include "base/user_text.h"
 #include "door/admin/cluster_json.h"
 #include "door/admin/logins.h"
 
@@ -51,8 +52,7 @@ Result<std::int64_t> KeyDurationOf(std::string_view name, const std::string& tex
 
 /// Of the lengths that Amazon's keys have, which some clients check.
 access::StoredAccessKey DrawAccessKey() {
-  std::string id = "COT" + Hex(security::RandomBytes(9)).substr(1);
-  for (char& c : id) c = c >= 'a' ? static_cast<char>(c - 'a' + 'A') : c;
+  std::string id = "COT" + user_text::Uppercase(Hex(security::RandomBytes(9)).substr(1));
   return {.id = std::move(id), .secret = Hex(security::RandomBytes(20))};
 }
 

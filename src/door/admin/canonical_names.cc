@@ -3,7 +3,6 @@
 #include <simdjson.h>
 
 #include <algorithm>
-#include <cctype>
 
 #include "base/json_quote.h"
 #include "base/masked_json.h"
@@ -35,10 +34,8 @@ struct CanonicalPrinter {
       out += ']';
     } else if (rule != rules.end() && value.get(text) == simdjson::SUCCESS &&
                !text.contains("${")) {
-      std::string name = user_text::Lowercase(text);
-      if (rule->uppercase) {
-        for (char& c : name) c = static_cast<char>(std::toupper(static_cast<unsigned char>(c)));
-      }
+      const std::string name =
+          rule->uppercase ? user_text::Uppercase(text) : user_text::Lowercase(text);
       changed = changed || name != text;
       out += Quote(name);
     } else {

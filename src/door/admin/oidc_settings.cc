@@ -22,10 +22,8 @@ Status CheckServesOidc(const Call& call) {
 }
 
 std::set<std::string> SplitAtSpaces(std::string_view list) {
-  std::set<std::string> items;
-  while (!list.empty()) items.emplace(text::Cut(list, ' '));
-  items.erase("");
-  return items;
+  const std::vector<std::string_view> items = text::SplitAtSpaces(list);
+  return std::set<std::string>(items.begin(), items.end());
 }
 
 Result<access::OidcSettings> ParseOidcSettings(OidcFields fields) {

@@ -1,9 +1,10 @@
 #pragma once
 
-#include <charconv>
 #include <cstdint>
 #include <optional>
 #include <string_view>
+
+#include "base/text.h"
 
 namespace coterie::door::admin {
 
@@ -22,11 +23,7 @@ inline std::optional<std::string_view> Parameter(std::string_view query, std::st
 
 /// A decimal number; nullopt: it is none.
 inline std::optional<std::uint64_t> Number(std::optional<std::string_view> text) {
-  if (!text) return std::nullopt;
-  std::uint64_t value = 0;
-  const auto [end, error] = std::from_chars(text->data(), text->data() + text->size(), value);
-  if (error != std::errc{} || end != text->data() + text->size()) return std::nullopt;
-  return value;
+  return text ? text::ParseUnsigned(*text) : std::nullopt;
 }
 
 }  // namespace coterie::door::admin

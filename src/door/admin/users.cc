@@ -2,7 +2,6 @@
 #include <fmt/format.h>
 
 #include <algorithm>
-#include <charconv>
 #include <tuple>
 #include <utility>
 
@@ -51,10 +50,8 @@ Result<std::int64_t> NumberOf(const Texts& texts, std::string_view name, std::in
                               std::int64_t least, std::int64_t most) {
   const std::string text = Get(texts, name);
   if (text.empty()) return otherwise;
-  std::int64_t number = 0;
-  const char* const end = text.data() + text.size();
-  const auto read = std::from_chars(text.data(), end, number);
-  if (read.ec == std::errc() && read.ptr == end && number >= least && number <= most) return number;
+  const auto number = text::ParseInt<std::int64_t>(text);
+  if (number && *number >= least && *number <= most) return *number;
   return Bad(fmt::format("'{}' is a number from {} to {}.", name, least, most));
 }
 

@@ -5,6 +5,7 @@
 #include <string>
 #include <string_view>
 
+#include "base/byte_reader.h"
 #include "cql/types/value.h"
 
 // The notations of the native protocol: big-endian numbers, and bytes behind their length.
@@ -18,35 +19,18 @@ using ::coterie::cql::CqlStatus;
 using ::coterie::cql::Refuse;
 using ::coterie::cql::Value;
 
-/// After it has run past the end, every read returns zero or nothing, and ok() is false.
-class BodyReader {
+class BodyReader : public ByteReader {
  public:
-  explicit BodyReader(std::string_view body) : rest_(body) {}
+  using ByteReader::ByteReader;
 
-  std::string_view Take(std::size_t size) {
-    ok_ = ok_ && size <= rest_.size();
-    const std::string_view taken = rest_.substr(0, ok_ ? size : 0);
-    rest_.remove_prefix(taken.size());
-    return taken;
-  }
-  std::uint8_t Byte() { return static_cast<std::uint8_t>(Signed(1)); }
-  std::uint16_t Short() { return static_cast<std::uint16_t>(Signed(2)); }
-  std::int32_t Int() { return static_cast<std::int32_t>(Signed(4)); }
-  std::int64_t Long() { return Signed(8); }
+  std::uint16_t Short() { return static_cast<std::uint16_t>(BigEndian(2)); }
+  std::int32_t Int() { return static_cast<std::int32_t>(BigEndian(4)); }
+  std::int64_t Long() { return static_cast<std::int64_t>(BigEndian(8)); }
   std::string String() { return std::string(Take(Short())); }
   std::string LongString() { return std::string(Take(static_cast<std::uint32_t>(Int()))); }
   /// A negative length is null.
   Value BytesOf(std::int32_t length) { return length < 0 ? Value() : Value(Take(length)); }
   Value Bytes() { return BytesOf(Int()); }
-
-  void Fail() { ok_ = false; }
-  bool ok() const { return ok_; }
-
- private:
-  std::int64_t Signed(std::size_t size) { return ::coterie::cql::DecodeInteger(Take(size)); }
-
-  std::string_view rest_;
-  bool ok_ = true;
 };
 
 inline void AppendShort(std::string& out, std::size_t number) {

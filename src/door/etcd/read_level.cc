@@ -1,7 +1,6 @@
 #include "door/etcd/read_level.h"
 
-#include <charconv>
-
+#include "base/text.h"
 #include "node/control/apply.h"
 #include "session/token.h"
 
@@ -13,9 +12,7 @@ using runtime::Task;
 
 /// The revision that a token names of the door's keyspace. Error kInvalidArgument.
 Result<std::uint64_t> RevisionIn(Shared& shared, std::string_view token) {
-  std::uint64_t revision = 0;
-  const auto [end, error] = std::from_chars(token.data(), token.data() + token.size(), revision);
-  if (error == std::errc() && end == token.data() + token.size()) return revision;
+  if (const auto revision = text::ParseUnsigned(token)) return *revision;
   const auto seen = session::ReadToken(token, shared.keyspace.cluster_id());
   if (!seen) return Fail(ErrorCode::kInvalidArgument, "coterie-token: " + seen.error().message);
   const auto here = seen->find(node::kMainShard);

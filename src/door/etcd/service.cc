@@ -5,40 +5,21 @@
 #include <google/protobuf/unknown_field_set.h>
 
 #include <algorithm>
-#include <bit>
 
 #include "base/coding.h"
+#include "base/utf8.h"
 
 namespace coterie::door::etcd {
 namespace {
 
 constexpr int kNoLeaderChecksMax = 3;
 
-/// The length of the UTF-8 sequence that `text` begins with; 0: it is not valid [RFC 3629 §4].
-std::size_t SequenceLength(std::string_view text) {
-  const auto lead = static_cast<unsigned char>(text.front());
-  if (lead < 0x80) return 1;
-  const auto length = static_cast<std::size_t>(std::countl_one(lead));
-  if (length < 2 || length > 4 || text.size() < length) return 0;
-  std::uint32_t point = lead & (0x7fu >> length);
-  for (const char c : text.substr(1, length - 1)) {
-    const auto byte = static_cast<unsigned char>(c);
-    if ((byte & 0xc0) != 0x80) return 0;
-    point = point << 6 | (byte & 0x3fu);
-  }
-  constexpr std::uint32_t kLeast[] = {0, 0, 0x80, 0x800, 0x10000};
-  const bool surrogate = point >= 0xd800 && point <= 0xdfff;
-  return point < kLeast[length] || surrogate || point > 0x10ffff ? 0 : length;
-}
-
-bool IsUtf8(std::string_view text) { return AsUtf8(text).size() == text.size(); }
-
 }  // namespace
 
 std::string AsUtf8(std::string_view text) {
   std::string out;
   while (!text.empty()) {
-    const std::size_t length = SequenceLength(text);
+    const std::size_t length = utf8::CharacterBytes(text);
     if (length == 0) out += "\\x" + Hex(text.substr(0, 1));
     out += text.substr(0, length);
     text.remove_prefix(std::max<std::size_t>(length, 1));
@@ -69,7 +50,7 @@ bool AsksForLeader(const net::GrpcContext& context) {
 
 std::optional<net::GrpcStatus> Refusal(const Shared& shared, const net::GrpcContext& context) {
   const node::KvStatus status = shared.status();
-  if (!IsUtf8(context.Header("client-api-version"))) {
+  if (!utf8::IsValid(context.Header("client-api-version"))) {
     return StatusOf(EtcdError::kInvalidClientApiVersion);
   }
   if (status.leader == NodeId(0) && AsksForLeader(context)) return StatusOf(EtcdError::kNoLeader);

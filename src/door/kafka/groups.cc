@@ -1,8 +1,8 @@
 // What consumers ask of their group's coordinator, and operators of groups.
 #include <algorithm>
-#include <cctype>
 #include <utility>
 
+#include "base/user_text.h"
 #include "door/kafka/call.h"
 #include "door/kafka/forwarder.h"
 #include "door/kafka/leaders.h"
@@ -170,7 +170,7 @@ Task<ListGroupsResponse> Handle(Call* call, ListGroupsRequest request) {
   ListGroupsResponse response;
   const auto wanted = [](const std::vector<std::string_view>& filter, std::string_view value) {
     return filter.empty() || std::ranges::any_of(filter, [value](std::string_view one) {
-             return std::ranges::equal(one, value, {}, ::tolower, ::tolower);
+             return user_text::EqualsIgnoringCase(one, value);
            });
   };
   const auto names = co_await call->door.streams.Groups(call->Until());

@@ -1,10 +1,9 @@
-find_package(simdjson REQUIRED)
 coterie_library(coterie_door_postgres
   SOURCES client_style.cc connection.cc copy_reader.cc copy_writer.cc errors.cc extended_query.cc
           log_in.cc new_door.cc opening_stream.cc parameters.cc postgres_door.cc query.cc recoding.cc records.cc replication.cc replication_sender.cc results.cc rows.cc
           session_style.cc start_up.cc statements.cc wire.cc
   DEPS coterie_door_common coterie_node_access coterie_security coterie_node_backup coterie_sql)
-target_link_libraries(coterie_door_postgres PRIVATE coterie_runtime_sim simdjson::simdjson)
+target_link_libraries(coterie_door_postgres PRIVATE coterie_runtime_sim)
 
 coterie_test_program(door_postgres_single_node SOURCES testing/single_node.cc ../../sql/testing/memory_ranges.cc
   DEPS coterie_door_postgres coterie_runtime_real)

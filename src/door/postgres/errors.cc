@@ -1,10 +1,10 @@
 #include "door/postgres/errors.h"
 
 #include <fmt/format.h>
-#include <simdjson.h>
 
 #include <cstddef>
 
+#include "base/utf8.h"
 #include "door/postgres/messages.h"
 #include "sql/types/encodings/encoding.h"
 
@@ -114,8 +114,6 @@ std::size_t LengthAfter(char first) {
   return (lead & 0xf8) == 0xf0 ? 4 : 1;
 }
 
-bool IsUtf8(std::string_view text) { return simdjson::validate_utf8(text.data(), text.size()); }
-
 /// Where the first character is that is none. Requires: there is one.
 std::size_t FirstBad(std::string_view text) {
   constexpr std::size_t kBlock = 4096;
@@ -123,10 +121,10 @@ std::size_t FirstBad(std::string_view text) {
   while (good + kBlock < text.size()) {  // as fast as the check was
     std::size_t end = good + kBlock;
     while (end > good && (static_cast<unsigned char>(text[end]) & 0xc0) == 0x80) --end;
-    if (end == good || !IsUtf8(text.substr(good, end - good))) break;
+    if (end == good || !utf8::IsValid(text.substr(good, end - good))) break;
     good = end;
   }
-  while (IsUtf8(text.substr(good, LengthAfter(text[good])))) good += LengthAfter(text[good]);
+  while (utf8::IsValid(text.substr(good, LengthAfter(text[good])))) good += LengthAfter(text[good]);
   return good;
 }
 
@@ -144,7 +142,7 @@ sql::SqlError ToSqlError(const Error& error) {
 
 sql::SqlStatus CheckText(std::string_view text) {
   std::size_t bad = text.find('\0');
-  if (bad == text.npos && IsUtf8(text)) return {};
+  if (bad == text.npos && utf8::IsValid(text)) return {};
   if (bad == text.npos) bad = FirstBad(text);
   std::string bytes;
   for (const char c : text.substr(bad, LengthAfter(text[bad]))) {

@@ -6,6 +6,8 @@
 #include <string>
 #include <string_view>
 
+#include "base/byte_reader.h"
+
 namespace coterie::door::postgres {
 
 /// What begins a start-up packet: a version, or a request that stands in its place [PG15 §55.7].
@@ -36,50 +38,31 @@ struct Message {
 
 /// Takes the fields of a message one after another. What is missing reads as 0 or "", and problem()
 /// tells of it.
-class FieldReader {
+class FieldReader : private ByteReader {
  public:
-  explicit FieldReader(std::string_view body) : rest_(body) {}
+  using ByteReader::Byte;
+  using ByteReader::ByteReader;
 
-  std::uint8_t Byte() { return Take<std::uint8_t>(); }
-  std::uint16_t Int16() { return Take<std::uint16_t>(); }
-  std::int32_t Int32() { return Take<std::int32_t>(); }
+  std::uint16_t Int16() { return static_cast<std::uint16_t>(BigEndian(2)); }
+  std::int32_t Int32() { return static_cast<std::int32_t>(BigEndian(4)); }
   /// Up to a zero byte.
   std::string_view Text() {
-    const std::size_t end = rest_.find('\0');
-    if (end == rest_.npos) return Miss("invalid string in message");
-    const std::string_view text = rest_.substr(0, end);
-    rest_.remove_prefix(end + 1);
+    if (!ok()) return {};
+    const std::string_view text = TakeUntilZero();
+    unterminated_ = !ok();
     return text;
   }
-  std::string_view Bytes(std::size_t count) {
-    if (rest_.size() < count) return Miss(kShort);
-    const std::string_view bytes = rest_.substr(0, count);
-    rest_.remove_prefix(count);
-    return bytes;
-  }
-  std::size_t left() const { return rest_.size(); }
-  bool missed() const { return !problem_.empty(); }
+  std::string_view Bytes(std::size_t count) { return Take(count); }
+  std::size_t left() const { return rest().size(); }
+  bool missed() const { return !ok(); }
   /// "": every field was there, and nothing is behind them. Else what PostgreSQL says.
   std::string_view problem() const {
-    if (missed() || rest_.empty()) return problem_;
-    return "invalid message format";
+    if (ok()) return Finished() ? "" : "invalid message format";
+    return unterminated_ ? "invalid string in message" : "insufficient data left in message";
   }
 
  private:
-  static constexpr std::string_view kShort = "insufficient data left in message";
-  template <class Int>
-  Int Take() {
-    const std::string_view bytes = Bytes(sizeof(Int));
-    return bytes.empty() ? Int{} : LoadBigEndian<Int>(bytes.data());
-  }
-  std::string_view Miss(std::string_view why) {
-    if (problem_.empty()) problem_ = why;
-    rest_ = {};
-    return {};
-  }
-
-  std::string_view rest_;
-  std::string_view problem_;
+  bool unterminated_ = false;
 };
 
 /// Appends one message to `out`, field by field; it is whole when this ends.

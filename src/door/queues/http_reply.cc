@@ -1,7 +1,6 @@
 #include "door/queues/http_reply.h"
 
 #include <algorithm>
-#include <charconv>
 #include <utility>
 
 #include "base/text.h"
@@ -59,11 +58,6 @@ std::optional<std::string> Parameter(std::string_view query, std::string_view na
   return std::nullopt;
 }
 
-std::optional<std::uint64_t> Number(std::string_view text) {
-  std::uint64_t value = 0;
-  const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), value);
-  if (error != std::errc() || end != text.data() + text.size()) return std::nullopt;
-  return value;
-}
+std::optional<std::uint64_t> Number(std::string_view text) { return text::ParseUnsigned(text); }
 
 }  // namespace coterie::door::queues

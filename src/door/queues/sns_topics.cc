@@ -2,7 +2,6 @@
 #include <fmt/format.h>
 
 #include <algorithm>
-#include <charconv>
 #include <span>
 #include <utility>
 
@@ -56,9 +55,8 @@ std::string DefaultTopicPolicy(const std::string& arn) {
 
 /// As in SNS, a rate has no effect without a feedback role, and those are refused.
 bool IsFeedbackRate(std::string_view value) {
-  unsigned percent = 0;
-  const auto [end, error] = std::from_chars(value.begin(), value.end(), percent);
-  return error == std::errc() && end == value.end() && percent <= 100;
+  const auto percent = text::ParseUnsigned(value);
+  return percent && *percent <= 100;
 }
 
 bool IsSnsFlag(std::string_view value) { return value == "true" || value == "false"; }

@@ -4,8 +4,9 @@
 
 #include <algorithm>
 #include <array>
-#include <charconv>
 
+#include "base/feature.h"
+#include "base/text.h"
 #include "clock/wall_interval.h"
 #include "json/writer.h"
 #include "node/control/control.h"
@@ -33,10 +34,8 @@ constexpr std::size_t kTagValueCharactersMax = 256;
 constexpr std::size_t kStoredAttributeBytesMax = 8192;
 
 bool IsKeyReusePeriod(std::string_view text) {
-  std::uint32_t seconds = 0;
-  const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), seconds);
-  return error == std::errc() && end == text.data() + text.size() && seconds >= 60 &&
-         seconds <= 86'400;
+  const auto seconds = text::ParseUnsigned(text);
+  return seconds && *seconds >= 60 && *seconds <= 86'400;
 }
 
 struct StoredAttribute {

@@ -9,6 +9,7 @@
 #include <optional>
 
 #include "access/change.h"
+#include "base/text.h"
 #include "model/redis/reply/text.h"
 #include "security/saslprep.h"
 #include "security/scram.h"
@@ -68,19 +69,10 @@ constexpr std::string_view kCategories[] = {
 constexpr std::size_t kRulesMax = 8u << 10;
 constexpr std::size_t kPasswordsMax = 8;
 
-std::vector<std::string_view> Split(std::string_view text) {
-  std::vector<std::string_view> words;
-  while (!text.empty()) {
-    const std::size_t end = std::min(text.find(' '), text.size());
-    if (end > 0) words.push_back(text.substr(0, end));
-    text.remove_prefix(std::min(end + 1, text.size()));
-  }
-  return words;
-}
-
 /// Whether `word`, in any case, is one of the lower-case words of `list`.
 bool IsListed(std::string_view list, std::string_view word) {
-  return std::ranges::any_of(Split(list), [word](auto listed) { return IsWord(word, listed); });
+  return std::ranges::any_of(text::SplitAtSpaces(list),
+                             [word](auto listed) { return IsWord(word, listed); });
 }
 
 bool IsKeyPatternGrant(const access::Grant& grant) {
@@ -216,13 +208,13 @@ std::span<const std::string_view> AllCategories() { return kCategories; }
 std::vector<std::string_view> CategoriesOf(const Command& command) {
   const auto* const row = std::ranges::lower_bound(kRows, command.name, {}, &Row::command);
   if (row == std::end(kRows) || row->command != command.name) return {};
-  return Split(row->categories);
+  return text::SplitAtSpaces(row->categories);
 }
 
 AclRules::AclRules(std::string_view text)
     : allowed_(AllCommands().size(), true),
       subcommands_allowed_(std::size(kSubcommandGroups), true) {
-  for (const std::string_view word : Split(text)) {
+  for (const std::string_view word : text::SplitAtSpaces(text)) {
     if (word == "resetchannels") {
       all_channels_ = false;
     } else if (word == "&*" && all_channels_) {
@@ -277,7 +269,7 @@ bool AclRules::AddCommandRule(std::string_view rule) {
   }
   // The same rule again takes the place of what it said before.
   std::string kept;
-  for (const std::string_view word : Split(commands_)) {
+  for (const std::string_view word : text::SplitAtSpaces(commands_)) {
     if (word.substr(1) != name) kept += fmt::format("{}{}", kept.empty() ? "" : " ", word);
   }
   commands_ = fmt::format("{} {}{}", kept, allow ? '+' : '-', name);

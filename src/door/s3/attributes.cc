@@ -202,11 +202,7 @@ std::unexpected<FileError> PreconditionFailed() {
   return Refuse(kPreconditionFailed, "At least one of the preconditions does not hold.");
 }
 
-std::string AlgorithmName(std::string_view algorithm) {
-  std::string name(algorithm);
-  for (char& c : name) c = static_cast<char>(std::toupper(c));
-  return name;
-}
+std::string AlgorithmName(std::string_view algorithm) { return user_text::Uppercase(algorithm); }
 
 std::string ChecksumXml(const Object& object, const Blob* part) {
   if (object.checksum_algorithm().empty()) return "";

@@ -2,48 +2,30 @@
 
 #include <fmt/format.h>
 
+#include "base/byte_reader.h"
 #include "base/coding.h"
 #include "client/process.h"
 
 namespace coterie::cli::postgres {
 
 /// Takes the fields of a replication message [PG15 §55.9]. Past its end it gives zeros.
-class MessageReader {
+class MessageReader : public ByteReader {
  public:
-  explicit MessageReader(std::string_view bytes) : rest_(bytes) {}
+  using ByteReader::ByteReader;
 
-  std::string_view Bytes(std::size_t count) {
-    is_short_ = is_short_ || count > rest_.size();
-    const std::string_view out = rest_.substr(0, count);
-    rest_.remove_prefix(out.size());
-    return out;
-  }
-  std::uint64_t Unsigned(std::size_t bytes) {
-    std::uint64_t value = 0;
-    for (const char byte : Bytes(bytes)) value = (value << 8U) | static_cast<unsigned char>(byte);
-    return value;
-  }
-  std::uint32_t Oid() { return static_cast<std::uint32_t>(Unsigned(4)); }
-  char Letter() { return static_cast<char>(Unsigned(1)); }
-  std::string Text() {
-    std::string out(Bytes(rest_.find('\0')));
-    Bytes(1);
-    return out;
-  }
+  std::uint32_t Oid() { return static_cast<std::uint32_t>(BigEndian(4)); }
+  char Letter() { return static_cast<char>(Byte()); }
+  std::string Text() { return std::string(TakeUntilZero()); }
   PgResult<ChangedRow> Row(std::size_t columns) {
-    ChangedRow row{.values = Tuple(Unsigned(2))};
+    ChangedRow row{.values = Tuple(BigEndian(2))};
     for (std::size_t i = 0; i < row.values.size(); ++i) {
       const char kind = Letter();
       if (kind == 'u') row.unchanged.push_back(i);
-      if (kind == 't') row.values[i] = Bytes(Unsigned(4));
+      if (kind == 't') row.values[i] = Take(BigEndian(4));
     }
-    if (is_short_ || row.values.size() != columns) return Stop("the source has sent a damaged row");
+    if (!ok() || row.values.size() != columns) return Stop("the source has sent a damaged row");
     return row;
   }
-
- private:
-  std::string_view rest_;
-  bool is_short_ = false;
 };
 
 PgStatus Follower::Start() {
@@ -100,25 +82,25 @@ PgStatus Follower::TakeOrIsolate(std::string_view data) {
 PgStatus Follower::Take(std::string_view data) {
   MessageReader message(data);
   if (message.Letter() == 'k') {
-    if (commit_ == 0) received_ = std::max(received_, message.Unsigned(8));
+    if (commit_ == 0) received_ = std::max(received_, message.BigEndian(8));
     return {};
   }
-  message.Bytes(2 * sizeof(std::uint64_t));  // its position, and the source's
-  const std::uint64_t sent_us = message.Unsigned(8);
+  message.Take(2 * sizeof(std::uint64_t));  // its position, and the source's
+  const std::uint64_t sent_us = message.BigEndian(8);
   const char kind = message.Letter();
   if (kind == 'R') return TakeRelation(message);
   if (kind == 'T') return TakeTruncate(message);
   if (kind == 'I' || kind == 'U' || kind == 'D') return TakeChange(kind, message);
   if (kind == 'B') {
-    const std::uint64_t commit = message.Unsigned(8);
+    const std::uint64_t commit = message.BigEndian(8);
     if (commit == failed_commit_) COT_TRY(Commit());
     commit_ = commit;
   }
   if (kind != 'C') return {};
-  message.Bytes(1 + sizeof(std::uint64_t));  // flags, and the commit's position
-  received_ = message.Unsigned(8);
+  message.Take(1 + sizeof(std::uint64_t));  // flags, and the commit's position
+  received_ = message.BigEndian(8);
   lag_seconds_ =
-      static_cast<double>(static_cast<std::int64_t>(sent_us - message.Unsigned(8))) / 1e6;
+      static_cast<double>(static_cast<std::int64_t>(sent_us - message.BigEndian(8))) / 1e6;
   commit_ = 0;
   return {};
 }
@@ -134,10 +116,10 @@ PgStatus Follower::TakeRelation(MessageReader& message) {
   SourceTable table = tables_[oid];
   table.name = copied->second.name;
   table.columns.clear();
-  for (std::uint64_t left = message.Unsigned(2); left > 0; --left) {
+  for (std::uint64_t left = message.BigEndian(2); left > 0; --left) {
     message.Letter();
     table.columns.push_back(message.Text());
-    message.Bytes(2 * sizeof(std::uint32_t));  // its type and modifier
+    message.Take(2 * sizeof(std::uint32_t));  // its type and modifier
   }
   COT_ASSIGN(
       const auto here,
@@ -205,7 +187,7 @@ PgStatus Follower::TakeChange(char kind, MessageReader& message) {
 
 // TRUNCATE would refuse a table whose referencing table's copy has this transaction already.
 PgStatus Follower::TakeTruncate(MessageReader& message) {
-  std::uint64_t left = message.Unsigned(4);
+  std::uint64_t left = message.BigEndian(4);
   message.Letter();
   for (; left > 0; --left) {
     COT_ASSIGN(TableChanges* const table, ChangesOf(message.Oid()));

@@ -1,12 +1,12 @@
 #include "model/cells/layout.h"
 
 #include <bit>
-#include <charconv>
 #include <cmath>
 #include <cstring>
 
 #include "base/coding.h"
 #include "base/ordered_double.h"
+#include "base/text.h"
 #include "model/cells/value.h"
 
 namespace coterie::cells {
@@ -140,14 +140,8 @@ bool DecodeFields(std::string_view in, std::vector<std::pair<std::string, std::s
 }
 
 std::optional<std::int64_t> ParseInteger(std::string_view value) {
-  std::int64_t number = 0;
-  const auto [end, error] = std::from_chars(value.data(), value.data() + value.size(), number);
-  if (error != std::errc() || end != value.data() + value.size()) return std::nullopt;
   // "007" and "-0" are text: what comes back must be what was stored.
-  const bool negative = value.front() == '-';
-  const std::string_view digits = value.substr(negative ? 1 : 0);
-  if (digits.front() == '0' && (digits.size() > 1 || negative)) return std::nullopt;
-  return number;
+  return text::ParseCanonicalInt(value);
 }
 
 namespace {

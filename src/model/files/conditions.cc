@@ -65,10 +65,6 @@ bool CompareNumbers(std::string_view actual, std::string_view wanted) {
   return left && right && Order()(*left, *right);
 }
 
-bool EqualIgnoringCase(std::string_view actual, std::string_view wanted) {
-  return user_text::Lowercase(actual) == user_text::Lowercase(wanted);
-}
-
 struct ConditionOperator {
   std::string_view name;
   bool (*matches)(std::string_view actual, std::string_view wanted);
@@ -77,7 +73,7 @@ struct ConditionOperator {
 constexpr ConditionOperator kConditionOperators[] = {
     {"StringEquals", [](std::string_view a, std::string_view b) { return a == b; },
      "StringNotEquals"},
-    {"StringEqualsIgnoreCase", EqualIgnoringCase, "StringNotEqualsIgnoreCase"},
+    {"StringEqualsIgnoreCase", user_text::EqualsIgnoringCase, "StringNotEqualsIgnoreCase"},
     {"StringLike", [](std::string_view a, std::string_view b) { return MatchesWildcard(b, a); },
      "StringNotLike"},
     {"NumericEquals", CompareNumbers<std::equal_to<>>, "NumericNotEquals"},
@@ -91,8 +87,8 @@ constexpr ConditionOperator kConditionOperators[] = {
     {"DateGreaterThan", CompareNumbers<std::greater<>>},
     {"DateGreaterThanEquals", CompareNumbers<std::greater_equal<>>},
     {"IpAddress", IsInNetwork, "NotIpAddress"},
-    {"Bool", EqualIgnoringCase},
-    {"Null", EqualIgnoringCase}};
+    {"Bool", user_text::EqualsIgnoringCase},
+    {"Null", user_text::EqualsIgnoringCase}};
 
 const ConditionOperator* FindConditionOperator(std::string_view name) {
   for (const ConditionOperator& known : kConditionOperators) {
@@ -143,7 +139,8 @@ FileStatus CheckCondition(const PolicyCondition& condition) {
     if (test->name.starts_with("String")) return true;
     if (test->name == "IpAddress") return ParseNetwork(value).has_value();
     if (test->name == "Bool" || test->name == "Null")
-      return EqualIgnoringCase(value, "true") || EqualIgnoringCase(value, "false");
+      return user_text::EqualsIgnoringCase(value, "true") ||
+             user_text::EqualsIgnoringCase(value, "false");
     return text::ParseUnsigned(value).has_value();
   };
   if (!condition.values().empty() && std::ranges::all_of(condition.values(), is_valid)) return {};

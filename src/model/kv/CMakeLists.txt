@@ -1,10 +1,3 @@
-# Linked statically, as the name of Abseil's shared libraries changes with each of its releases.
-# Each archive comes before those that it needs in some release.
-set(absl_archives)
-foreach(name raw_hash_set hash city low_level_hash throw_delegate raw_logging_internal log_severity)
-  find_library(ABSL_${name}_LIBRARY NAMES libabsl_${name}.a REQUIRED)
-  list(APPEND absl_archives ${ABSL_${name}_LIBRARY})
-endforeach()
 coterie_library(coterie_model_kv
   SOURCES apply.cc command_codec.cc command_options.cc dead_ranges.cc event_reader.cc history.cc import.cc key_cache.cc layout.cc lease_keeper.cc lease_table.cc
           held_history.cc minitransaction.cc
@@ -13,7 +6,7 @@ coterie_library(coterie_model_kv
           checkpoint.cc client_view.cc deletion_log.cc redis_model.cc
           apply_effects.cc clear.cc resident_memory.cc resident_reads.cc resident_table.cc table_upkeep.cc unversioned.cc
           undo_list.cc version_iterator.cc version_lists.cc
-  DEPS coterie_model_redis_keys coterie_storage coterie_proto_coterie xxhash ${absl_archives})
+  DEPS coterie_model_redis_keys coterie_storage coterie_proto_coterie xxhash)
 coterie_test(model_kv_test SOURCES conformance_test.cc conformance_txn_test.cc conformance_watch_test.cc held_history_test.cc import_test.cc lease_keeper_test.cc minitransaction_test.cc naive_model.cc parts_test.cc property_test.cc range_reader_test.cc redis_model_test.cc redis_property_test.cc staged_txn_test.cc turns_test.cc DEPS coterie_model_kv)
 coterie_benchmark(model_kv_bench SOURCES apply_bench.cc DEPS coterie_model_kv benchmark::benchmark GTest::gtest)
 coterie_fuzz(model_kv_command_fuzz SOURCES command_fuzz.cc DEPS coterie_model_kv GTest::gtest)

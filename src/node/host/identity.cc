@@ -2,10 +2,10 @@
 
 #include <fmt/format.h>
 
-#include <charconv>
 #include <limits>
 #include <utility>
 
+#include "base/text.h"
 #include "node/host/join.h"
 #include "node/host/summed_text.h"
 
@@ -25,20 +25,12 @@ std::optional<std::string_view> TakeLine(std::string_view& text, std::string_vie
   return line;
 }
 
-std::optional<std::uint64_t> ParseNumber(std::string_view text) {
-  std::uint64_t number = 0;
-  const char* const end = text.data() + text.size();
-  const auto parsed = std::from_chars(text.data(), end, number);
-  if (parsed.ec != std::errc() || parsed.ptr != end) return std::nullopt;
-  return number;
-}
-
 /// "1 2 3", or nothing.
 std::optional<std::vector<NodeId>> ParseIds(std::string_view text) {
   std::vector<NodeId> ids;
   while (!text.empty()) {
     const std::size_t end = std::min(text.find(' '), text.size());
-    const auto id = ParseNumber(text.substr(0, end));
+    const auto id = text::ParseUnsigned(text.substr(0, end));
     if (!id || *id == 0) return std::nullopt;
     ids.push_back(NodeId(*id));
     text.remove_prefix(std::min(end + 1, text.size()));
@@ -47,11 +39,7 @@ std::optional<std::vector<NodeId>> ParseIds(std::string_view text) {
 }
 
 std::optional<std::uint64_t> ParseHex(std::string_view text) {
-  std::uint64_t number = 0;
-  const char* const end = text.data() + text.size();
-  const auto parsed = std::from_chars(text.data(), end, number, 16);
-  if (text.size() != 16 || parsed.ec != std::errc() || parsed.ptr != end) return std::nullopt;
-  return number;
+  return text.size() == 16 ? text::ParseUnsigned(text, 16) : std::nullopt;
 }
 
 std::string TextOf(const std::string& cluster, const NodeIdentity& identity) {
@@ -80,8 +68,8 @@ std::optional<NodeIdentity> ParseIdentity(std::string_view rest, std::uint64_t f
   const auto founders = TakeLine(rest, "founders ");
   if (!owner || !cluster_id || !id || !name || !birth || !incarnation || !founders) return {};
   NodeIdentity identity;
-  const auto node = ParseNumber(*id);
-  const auto start = ParseNumber(*incarnation);
+  const auto node = text::ParseUnsigned(*id);
+  const auto start = text::ParseUnsigned(*incarnation);
   auto ids = ParseIds(*founders);
   const bool sound = node && *node != 0 && start && ids && rest.empty() &&
                      *start <= std::numeric_limits<std::uint16_t>::max();
@@ -119,7 +107,7 @@ runtime::Task<Result<std::optional<NodeIdentity>>> ReadIdentity(runtime::Disk& d
   std::string_view rest = *sound;
   const auto version = TakeLine(rest, kMagic);
   if (!version) co_return Fail(ErrorCode::kCorruptState, path);
-  const auto number = ParseNumber(*version);
+  const auto number = text::ParseUnsigned(*version);
   if (!number || *number < 1) co_return Fail(ErrorCode::kCorruptState, path);
   if (*number > kDataFormatVersion) {
     co_return Fail(ErrorCode::kNewerData,
@@ -181,7 +169,7 @@ runtime::Task<Result<std::unique_ptr<KnownBirths>>> KnownBirths::Open(runtime::W
     const auto line = TakeLine(rest, "");
     const std::size_t space = line ? line->find(' ') : std::string_view::npos;
     const bool split = space != std::string_view::npos;
-    const auto id = split ? ParseNumber(line->substr(0, space)) : std::nullopt;
+    const auto id = split ? text::ParseUnsigned(line->substr(0, space)) : std::nullopt;
     const auto birth = split ? ParseHex(line->substr(space + 1)) : std::nullopt;
     if (!id || !birth) co_return Fail(ErrorCode::kCorruptState, known->path_);
     known->births_[NodeId(*id)] = *birth;

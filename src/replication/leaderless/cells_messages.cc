@@ -5,7 +5,6 @@ namespace coterie::leaderless {
 
 namespace {
 using wire::Put;
-using wire::PutMany;
 using wire::Reader;
 
 // A request begins with its place in CellsRequest.
@@ -14,30 +13,30 @@ void PutHead(std::string& out, ShardId shard, Epoch epoch) {
   PutVarint(out, epoch.value);
 }
 void PutRanges(std::string& out, const std::vector<KeyRange>& ranges) {
-  PutMany(out, ranges, [&](const KeyRange& range) {
+  PutList(out, ranges, [&](const KeyRange& range) {
     PutLengthPrefixed(out, range.from);
     PutLengthPrefixed(out, range.to);
   });
 }
 void PutCells(std::string& out, const std::vector<KeyCell>& cells) {
-  PutMany(out, cells, [&](const KeyCell& cell) {
+  PutList(out, cells, [&](const KeyCell& cell) {
     PutLengthPrefixed(out, cell.key);
     PutLengthPrefixed(out, cell.cell);
   });
 }
 std::vector<KeyRange> Ranges(Reader& in) {
-  return in.Many([&] {
+  return in.List([&] {
     KeyRange range;
-    range.from = in.Text();
-    range.to = in.Text();
+    range.from = in.Bytes();
+    range.to = in.Bytes();
     return range;
   });
 }
 std::vector<KeyCell> Cells(Reader& in) {
-  return in.Many([&] {
+  return in.List([&] {
     KeyCell cell;
-    cell.key = in.Text();
-    cell.cell = in.Text();
+    cell.key = in.Bytes();
+    cell.cell = in.Bytes();
     return cell;
   });
 }
@@ -67,7 +66,7 @@ struct PutRequest {
     clock::Put(out, request.applied);
   }
   void operator()(const DigestsRequest& request) const {
-    PutMany(out, request.shards, [&](ShardId shard) { PutVarint(out, shard.value); });
+    PutList(out, request.shards, [&](ShardId shard) { PutVarint(out, shard.value); });
   }
   void operator()(const CoverRequest& request) const {
     PutHead(out, request.shard, request.epoch);
@@ -119,12 +118,12 @@ std::optional<CellsRequest> ReadRequest(std::uint64_t kind, Reader& in) {
     }
     case 4: {
       auto request = Head<ObjectRequest>(in);
-      request.key = in.Text();
+      request.key = in.Bytes();
       request.applied = in.Vector();
       return request;
     }
     case 5:
-      return DigestsRequest{in.Many([&] { return in.Shard(); })};
+      return DigestsRequest{in.List([&] { return in.Shard(); })};
     case 6: {
       auto request = Head<CoverRequest>(in);
       request.applied = in.Vector();
@@ -133,7 +132,7 @@ std::optional<CellsRequest> ReadRequest(std::uint64_t kind, Reader& in) {
     case 7: {
       auto request = Head<RangeDotsRequest>(in);
       request.applied = in.Vector();
-      request.range = {std::string(in.Bytes()), std::string(in.Bytes())};
+      request.range = {std::string(in.View()), std::string(in.View())};
       return request;
     }
     case 8:
@@ -173,7 +172,7 @@ std::optional<CellsRequest> DecodeCellsRequest(std::string_view bytes) {
   const std::uint64_t kind = in.Varint();
   if (!in.ok()) return std::nullopt;
   auto request = ReadRequest(kind, in);
-  if (!in.done()) return std::nullopt;
+  if (!in.Finished()) return std::nullopt;
   return request;
 }
 
@@ -182,7 +181,7 @@ std::string Encode(const DotsReply& reply) {
   clock::Put(out, reply.applied);
   PutVarint(out, reply.more ? 1 : 0);
   PutVarint(out, reply.beyond ? 1 : 0);
-  PutMany(out, reply.mutations, [&](const std::string& m) { PutLengthPrefixed(out, m); });
+  PutList(out, reply.mutations, [&](const std::string& m) { PutLengthPrefixed(out, m); });
   return out;
 }
 
@@ -192,20 +191,20 @@ std::optional<DotsReply> DecodeDotsReply(std::string_view bytes) {
   reply.applied = in.Vector();
   reply.more = in.Flag();
   reply.beyond = in.Flag();
-  reply.mutations = in.Many([&] { return in.Text(); });
-  if (!in.done()) return std::nullopt;
+  reply.mutations = in.List([&] { return in.Bytes(); });
+  if (!in.Finished()) return std::nullopt;
   return reply;
 }
 
 std::string Encode(const SummariesReply& reply) {
   std::string out;
   clock::Put(out, reply.applied);
-  PutMany(out, reply.summaries, [&](const Summary& summary) {
-    PutMany(out, summary.items, [&](const Item& item) {
+  PutList(out, reply.summaries, [&](const Summary& summary) {
+    PutList(out, summary.items, [&](const Item& item) {
       PutLengthPrefixed(out, item.key);
       Put(out, item.id);
     });
-    PutMany(out, summary.parts, [&](const Summary::Part& part) {
+    PutList(out, summary.parts, [&](const Summary::Part& part) {
       PutLengthPrefixed(out, part.from);
       Put(out, part.fingerprint);
     });
@@ -217,23 +216,23 @@ std::optional<SummariesReply> DecodeSummariesReply(std::string_view bytes) {
   Reader in(bytes);
   SummariesReply reply;
   reply.applied = in.Vector();
-  reply.summaries = in.Many([&] {
+  reply.summaries = in.List([&] {
     Summary summary;
-    summary.items = in.Many([&] {
+    summary.items = in.List([&] {
       Item item;
-      item.key = in.Text();
+      item.key = in.Bytes();
       item.id = in.Id();
       return item;
     });
-    summary.parts = in.Many([&] {
+    summary.parts = in.List([&] {
       Summary::Part part;
-      part.from = in.Text();
+      part.from = in.Bytes();
       part.fingerprint = in.Print();
       return part;
     });
     return summary;
   });
-  if (!in.done()) return std::nullopt;
+  if (!in.Finished()) return std::nullopt;
   return reply;
 }
 
@@ -252,8 +251,8 @@ std::optional<FetchReply> DecodeFetchReply(std::string_view bytes) {
   reply.applied = in.Vector();
   reply.cells = Cells(in);
   reply.resume_range = in.Varint();
-  reply.resume_key = in.Text();
-  if (!in.done()) return std::nullopt;
+  reply.resume_key = in.Bytes();
+  if (!in.Finished()) return std::nullopt;
   return reply;
 }
 
@@ -271,13 +270,13 @@ std::optional<ObjectReply> DecodeObjectReply(std::string_view bytes) {
   reply.applied = in.Vector();
   reply.large = in.Flag();
   reply.cells = Cells(in);
-  if (!in.done()) return std::nullopt;
+  if (!in.Finished()) return std::nullopt;
   return reply;
 }
 
 std::string Encode(const DigestsReply& reply) {
   std::string out;
-  PutMany(out, reply.digests, [&](const DigestsReply::Digest& digest) {
+  PutList(out, reply.digests, [&](const DigestsReply::Digest& digest) {
     PutVarint(out, digest.shard.value);
     PutFixed64(out, digest.digest);
     PutLengthPrefixed(out, digest.applied);
@@ -288,14 +287,14 @@ std::string Encode(const DigestsReply& reply) {
 std::optional<DigestsReply> DecodeDigestsReply(std::string_view bytes) {
   Reader in(bytes);
   DigestsReply reply;
-  reply.digests = in.Many([&] {
+  reply.digests = in.List([&] {
     DigestsReply::Digest digest;
     digest.shard = in.Shard();
-    digest.digest = in.Fixed64();
-    digest.applied = in.Text();
+    digest.digest = in.LittleEndian(8);
+    digest.applied = in.Bytes();
     return digest;
   });
-  if (!in.done()) return std::nullopt;
+  if (!in.Finished()) return std::nullopt;
   return reply;
 }
 

@@ -11,7 +11,7 @@ void PutText(std::string& out, const std::optional<std::string>& text) {
 }
 std::optional<std::string> GetText(wire::Reader& in) {
   if (!in.Flag()) return std::nullopt;
-  return in.Text();
+  return in.Bytes();
 }
 }  // namespace
 
@@ -34,13 +34,13 @@ std::optional<ChangesRequest> DecodeChangesRequest(std::string_view bytes) {
   request.seen = in.Vector();
   request.scan = GetText(in);
   request.bytes = in.Varint();
-  if (!in.done()) return std::nullopt;
+  if (!in.Finished()) return std::nullopt;
   return request;
 }
 
 std::string Encode(const ChangesReply& reply) {
   std::string out;
-  wire::PutMany(out, reply.changes, [&](const ChangesReply::Change& change) {
+  PutList(out, reply.changes, [&](const ChangesReply::Change& change) {
     PutLengthPrefixed(out, change.cell);
     PutText(out, change.text);
     PutVarint(out, change.at);
@@ -55,9 +55,9 @@ std::string Encode(const ChangesReply& reply) {
 std::optional<ChangesReply> DecodeChangesReply(std::string_view bytes) {
   wire::Reader in(bytes);
   ChangesReply reply;
-  reply.changes = in.Many([&] {
+  reply.changes = in.List([&] {
     ChangesReply::Change change;
-    change.cell = in.Text();
+    change.cell = in.Bytes();
     change.text = GetText(in);
     change.at = in.Varint();
     return change;
@@ -66,7 +66,7 @@ std::optional<ChangesReply> DecodeChangesReply(std::string_view bytes) {
   reply.seen = in.Vector();
   reply.more = in.Flag();
   reply.scan = GetText(in);
-  if (!in.done()) return std::nullopt;
+  if (!in.Finished()) return std::nullopt;
   return reply;
 }
 

@@ -13,8 +13,8 @@ constexpr char kAccountReply = 3;
 Acks ReadAcks(wire::Reader& in) {
   Acks acks;
   acks.to = in.FromActor();
-  acks.batches = in.Many([&] { return in.Varint(); });
-  acks.refused = in.Many([&] {
+  acks.batches = in.List([&] { return in.Varint(); });
+  acks.refused = in.List([&] {
     Refused refused{};
     refused.why = static_cast<Refusal>(in.Varint());
     refused.shard = in.Shard();
@@ -29,8 +29,8 @@ Acks ReadAcks(wire::Reader& in) {
 Account ReadAccount(wire::Reader& in) {
   Account account;
   account.from = in.FromActor();
-  account.time = HybridTime(in.Fixed64());
-  account.shards = in.Many([&] {
+  account.time = HybridTime(in.LittleEndian(8));
+  account.shards = in.List([&] {
     Account::OfShard of;
     of.shard = in.Shard();
     of.epoch = in.InEpoch();
@@ -77,8 +77,8 @@ std::optional<std::pair<Epoch, std::string_view>> BatchReader::Next() {
 std::string Encode(const Acks& acks) {
   std::string out(1, kAcks);
   PutVarint(out, acks.to.value);
-  wire::PutMany(out, acks.batches, [&](std::uint64_t batch) { PutVarint(out, batch); });
-  wire::PutMany(out, acks.refused, [&](const Refused& refused) {
+  PutList(out, acks.batches, [&](std::uint64_t batch) { PutVarint(out, batch); });
+  PutList(out, acks.refused, [&](const Refused& refused) {
     PutVarint(out, static_cast<std::uint64_t>(refused.why));
     PutVarint(out, refused.shard.value);
     PutVarint(out, refused.epoch.value);
@@ -92,7 +92,7 @@ std::string Encode(const Account& account) {
   std::string out(1, account.is_reply ? kAccountReply : kAccount);
   PutVarint(out, account.from.value);
   PutFixed64(out, account.time.value);
-  wire::PutMany(out, account.shards, [&](const Account::OfShard& of) {
+  PutList(out, account.shards, [&](const Account::OfShard& of) {
     PutVarint(out, of.shard.value);
     PutVarint(out, of.epoch.value);
     clock::Put(out, of.applied);
@@ -114,7 +114,7 @@ std::optional<std::variant<Acks, Account>> DecodeAnswer(std::string_view bytes) 
   } else {
     return std::nullopt;
   }
-  if (!in.done()) return std::nullopt;
+  if (!in.Finished()) return std::nullopt;
   return answer;
 }
 

@@ -122,9 +122,9 @@ class LockRowWriter {
   /// The key is the number of the function's arguments as a digit, and their eight bytes.
   void SetAdvisoryKey(std::string_view key) {
     WireReader reader(key);
-    const auto arguments = static_cast<std::int64_t>(reader.Unsigned(1)) - '0';
-    rows_.Set({{"classid", Counted(reader.Unsigned(4))},
-               {"objid", Counted(reader.Unsigned(4))},
+    const auto arguments = static_cast<std::int64_t>(reader.BigEndian(1)) - '0';
+    rows_.Set({{"classid", Counted(reader.BigEndian(4))},
+               {"objid", Counted(reader.BigEndian(4))},
                {"objsubid", Number(arguments)}});
   }
 

@@ -5,6 +5,7 @@
 #include <string_view>
 #include <utility>
 
+#include "base/user_text.h"
 #include "sql/catalog/triggers.h"
 #include "sql/expr/routine_call.h"
 #include "sql/expr/type_checks.h"
@@ -13,11 +14,6 @@
 namespace coterie::sql {
 
 namespace {
-
-std::string LowerAsciiOf(std::string text) {
-  for (char& c : text) c = static_cast<char>(std::tolower(static_cast<unsigned char>(c)));
-  return text;
-}
 
 /// NULL unless it is a constant.
 Datum FirstConstantArgument(const Expr& call) {
@@ -53,7 +49,7 @@ std::set<std::string> PossibleNamesIn(std::string_view text) {
     const char kind = class_of(text[at]);
     if (kind == ' ') continue;
     while (end < text.size() && class_of(text[end]) == kind) ++end;
-    names.insert(LowerAsciiOf(std::string(text.substr(at, end - at))));
+    names.insert(user_text::Lowercase(text.substr(at, end - at)));
   }
   return names;
 }
@@ -160,7 +156,7 @@ void SessionEffects::AddBuiltInCall(const Expr& call) {
   } else if (name == "set_config" || name == "current_setting") {
     const Datum setting = FirstConstantArgument(call);
     (name == "set_config" ? settings_.changed : settings_.read)
-        .insert(setting.is_text() ? LowerAsciiOf(setting.text()) : "");
+        .insert(setting.is_text() ? user_text::Lowercase(setting.text()) : "");
   }
 }
 

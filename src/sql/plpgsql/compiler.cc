@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "base/user_text.h"
 #include "sql/guard.h"
 #include "sql/scoped_assign.h"
 #include "sql/state/fiber.h"
@@ -165,8 +166,7 @@ SqlResult<Compiler::Range> Compiler::ReadUntil(Words ends, std::string_view what
     const bool over = token.kind == Token::Kind::kEnd || token.Is(";");
     if (depth < 0 || (over && depth > 0)) return SyntaxError("mismatched parentheses");
     if (!over) continue;
-    std::string expected(*ends.begin());
-    for (char& c : expected) c = c >= 'a' && c <= 'z' ? static_cast<char>(c - 32) : c;
+    const std::string expected = user_text::Uppercase(*ends.begin());
     return ErrorAt(token, "42601", fmt::format("missing \"{}\" at end of SQL {}", expected, what));
   }
   if (at_ == first) return SyntaxError(fmt::format("missing {}", what));

@@ -1,7 +1,8 @@
 #include "sql/state/setting_table.h"
 
 #include <algorithm>
-#include <cctype>
+
+#include "base/user_text.h"
 
 namespace coterie::sql {
 
@@ -185,10 +186,9 @@ std::span<const SettingInfo> AllSettings() { return kSettings; }
 std::span<const SettingInfo> UnlistedSettings() { return kUnlistedSettings; }
 
 const SettingInfo* FindSetting(std::string_view name) {
-  const auto lower = [](char c) { return std::tolower(static_cast<unsigned char>(c)); };
   for (const std::span<const SettingInfo> settings : {UnlistedSettings(), AllSettings()}) {
     for (const SettingInfo& info : settings) {
-      if (std::ranges::equal(info.name, name, {}, lower, lower)) return &info;
+      if (user_text::EqualsIgnoringCase(info.name, name)) return &info;
     }
   }
   return nullptr;

@@ -3,7 +3,6 @@
 #include <fmt/format.h>
 
 #include <algorithm>
-#include <cctype>
 #include <charconv>
 #include <cmath>
 #include <functional>
@@ -14,6 +13,7 @@
 #include <utility>
 
 #include "base/status.h"
+#include "base/user_text.h"
 #include "sql/state/planner_options.h"
 #include "sql/state/search_settings.h"
 #include "sql/types/encodings/encoding.h"
@@ -34,12 +34,6 @@ constexpr std::pair<std::string_view, std::int64_t> kTimes[] = {
     {"d", 86'400'000}, {"h", 3'600'000}, {"min", 60'000}, {"s", 1000}, {"ms", 1}};
 constexpr std::pair<std::string_view, std::int64_t> kSizes[] = {
     {"TB", 1 << 30}, {"GB", 1 << 20}, {"MB", 1 << 10}, {"kB", 1}};
-
-std::string Lower(std::string_view text) {
-  std::string out(text);
-  for (char& c : out) c = static_cast<char>(std::tolower(static_cast<unsigned char>(c)));
-  return out;
-}
 
 /// Identifiers with dots between them.
 bool IsCustomName(std::string_view name) {
@@ -114,7 +108,7 @@ std::optional<std::string> NormalDateStyle(std::string_view list, std::string_vi
   };
   Word said, otherwise = parts_of(current);
   for (const auto part : std::views::split(list, ',')) {
-    std::string word = Lower(Trimmed(std::string_view(part)));
+    std::string word = user_text::Lowercase(Trimmed(std::string_view(part)));
     std::erase(word, '"');
     const auto* const known = std::ranges::find(kWords, word, &Word::spelling);
     if (word == "default") {
@@ -133,7 +127,7 @@ std::optional<std::string> NormalDateStyle(std::string_view list, std::string_vi
 std::optional<std::string> NormalTimeZone(std::string_view text) {
   constexpr std::string_view kInterval = "interval '";
   std::optional<double> seconds;
-  if (Lower(text).starts_with(kInterval) && text.ends_with('\'')) {
+  if (user_text::Lowercase(text).starts_with(kInterval) && text.ends_with('\'')) {
     text = text.substr(kInterval.size(), text.size() - kInterval.size() - 1);
     const auto span = FromText(type_oid::kInterval, -1, text, {});
     if (!span || span->interval().months != 0 || span->interval().days != 0) return std::nullopt;
@@ -184,7 +178,7 @@ SqlStatus CheckHonored(const SettingInfo& info, const std::string& value) {
     honored = IsEnglish(value);
   } else if (name == "array_nulls" || name == "timezone_abbreviations" ||
              name == "default_table_access_method" || name == "default_with_oids") {
-    honored = Lower(value) == Lower(info.initial);
+    honored = user_text::Lowercase(value) == user_text::Lowercase(info.initial);
   } else if (name == "default_tablespace") {
     honored = value.empty() || value == "pg_default";
   }
@@ -203,7 +197,7 @@ SqlStatus SetSeed(std::string_view value, SeededRandom* random) {
 
 /// "all", "none", or a list of the checks of plpgsql.extra_errors.
 bool IsListOfChecks(std::string_view text) {
-  const std::string list = Lower(text);
+  const std::string list = user_text::Lowercase(text);
   return list == "all" || list == "none" ||
          std::ranges::all_of(std::views::split(list, ','), [](const auto& part) {
            const std::string_view check = Trimmed(std::string_view(part));
@@ -238,7 +232,7 @@ std::optional<std::string> Normal(const SettingInfo& info, const std::string& va
     }
     case Kind::kEnum: {
       const std::string all = fmt::format(",{},", info.choices);
-      const std::string word = Bool(value).value_or(Lower(value));
+      const std::string word = Bool(value).value_or(user_text::Lowercase(value));
       return word.contains(',') || !all.contains("," + word + ",") ? std::nullopt
                                                                    : std::optional(word);
     }
@@ -246,7 +240,7 @@ std::optional<std::string> Normal(const SettingInfo& info, const std::string& va
       break;
   }
   if (info.name.starts_with("plpgsql.extra_"))
-    return IsListOfChecks(value) ? std::optional(Lower(value)) : std::nullopt;
+    return IsListOfChecks(value) ? std::optional(user_text::Lowercase(value)) : std::nullopt;
   if (info.name == "TimeZone") return NormalTimeZone(value);
   if (info.initial.ends_with('B') && !info.name.starts_with("min_parallel_")) {
     const auto size = ValueIn(kSizes, value);
@@ -270,12 +264,12 @@ std::optional<std::int64_t> Milliseconds(std::string_view text) { return ValueIn
 std::optional<std::int64_t> Kilobytes(std::string_view text) { return ValueIn(kSizes, text); }
 
 std::string_view Settings::ResetValue(const SettingInfo& info) const {
-  const auto found = initial_.find(Lower(info.name));
+  const auto found = initial_.find(user_text::Lowercase(info.name));
   return found == initial_.end() ? info.initial : std::string_view(found->second);
 }
 
 bool Settings::Has(std::string_view name) const {
-  return FindSetting(name) != nullptr || values_.contains(Lower(name));
+  return FindSetting(name) != nullptr || values_.contains(user_text::Lowercase(name));
 }
 
 const std::string& Settings::Get(std::string_view name) const {
@@ -291,7 +285,7 @@ const std::string& Settings::Get(std::string_view name) const {
   static const std::unordered_map<std::string, Known, Hash, std::equal_to<>> kKnown = [] {
     std::unordered_map<std::string, Known, Hash, std::equal_to<>> by_name;
     for (const SettingInfo& info : AllSettings()) {
-      Known known{.key = Lower(info.name), .initial = std::string(info.initial)};
+      Known known{.key = user_text::Lowercase(info.name), .initial = std::string(info.initial)};
       const std::string general = "default_" + known.key;
       if (known.key.starts_with("transaction_") && FindSetting(general) != nullptr)
         known.general = general;
@@ -308,7 +302,7 @@ const std::string& Settings::Get(std::string_view name) const {
     if (const auto own = values_.find(key); own != values_.end()) return own->second;
     return general.empty() ? initial : Get(general);
   }
-  const std::string lower = Lower(name);
+  const std::string lower = user_text::Lowercase(name);
   if (lower != name) return Get(lower);
   const auto own = values_.find(lower);
   return own == values_.end() ? kNone : own->second;
@@ -325,7 +319,7 @@ void Settings::RefreshFrequent() const {
 
 SqlStatus Settings::Set(std::string_view name, std::string value, bool local) {
   const SettingInfo* const info = FindSetting(name);
-  const std::string key = Lower(name);
+  const std::string key = user_text::Lowercase(name);
   // Whoever writes a dot makes a name for an application's own.
   if (info == nullptr && key.find('.') == std::string::npos) {
     return Refuse("42704", fmt::format("unrecognized configuration parameter \"{}\"", name));
@@ -389,7 +383,7 @@ SqlStatus Settings::Reset(std::string_view name, bool local) {
   if (!Has(name)) {
     return Refuse("42704", fmt::format("unrecognized configuration parameter \"{}\"", name));
   }
-  const std::string key = Lower(name);
+  const std::string key = user_text::Lowercase(name);
   const auto initial = initial_.find(key);
   if (initial != initial_.end()) return Set(name, initial->second, local);
   const SettingInfo* const info = FindSetting(name);
@@ -400,7 +394,7 @@ SqlStatus Settings::Reset(std::string_view name, bool local) {
 }
 
 SqlResult<Settings::Saved> Settings::Override(std::string_view name, std::string value) {
-  Saved out{.key = Lower(name)};
+  Saved out{.key = user_text::Lowercase(name)};
   if (const auto old = values_.find(out.key); old != values_.end()) out.value = old->second;
   out.was_local = after_.contains(out.key);
   COT_TRY(Set(name, std::move(value), /*local=*/true));
@@ -460,7 +454,7 @@ void Settings::Replace(Values now) {
   ++revision_;
   for (const SettingInfo& info : AllSettings()) {
     if (!info.reported) continue;
-    const std::string key = Lower(info.name);
+    const std::string key = user_text::Lowercase(info.name);
     const auto old = was.find(key);
     const std::string old_value = old == was.end() ? std::string(info.initial) : old->second;
     if (old_value != Get(key)) reported_[std::string(info.name)] = Get(key);

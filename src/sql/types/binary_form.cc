@@ -54,10 +54,10 @@ SqlResult<Datum> ReadAny(Oid type, std::int32_t modifier, std::string_view bytes
 SqlResult<Datum> ArrayFromBinary(Oid element, std::int32_t modifier, std::string_view bytes,
                                  const TextStyle& style, int depth) {
   WireReader in(bytes);
-  const auto dimensions = in.Unsigned(4);
-  const auto flags = in.Unsigned(4);
-  const auto type = static_cast<Oid>(in.Unsigned(4));
-  if (!in.good() || dimensions > kDimensionsMax || flags > 1) return BadBinary("an array");
+  const auto dimensions = in.BigEndian(4);
+  const auto flags = in.BigEndian(4);
+  const auto type = static_cast<Oid>(in.BigEndian(4));
+  if (!in.ok() || dimensions > kDimensionsMax || flags > 1) return BadBinary("an array");
   if (type != element && !IsOfCatalog(type) && !IsOfCatalog(element)) {
     return Refuse(
         state::kMismatch,
@@ -81,28 +81,28 @@ SqlResult<Datum> ArrayFromBinary(Oid element, std::int32_t modifier, std::string
     }
     if (size < 0 || static_cast<std::size_t>(size) > in.rest().size()) return BadBinary("an array");
     const auto length = static_cast<std::size_t>(size);
-    auto value = ReadAny(element, modifier, in.Bytes(length), style, depth + 1);
+    auto value = ReadAny(element, modifier, in.Take(length), style, depth + 1);
     if (!value) return value;
     array.elements.push_back(std::move(*value));
   }
-  if (!in.complete()) return BadBinary("an array");
+  if (!in.Finished()) return BadBinary("an array");
   return Datum(std::move(array));
 }
 
 SqlResult<Datum> RecordFromBinary(const RowShape& shape, std::string_view bytes,
                                   const TextStyle& style, int depth) {
   WireReader in(bytes);
-  const std::uint64_t count = in.Unsigned(4);
-  if (!in.good()) return BadBinary("a record");
+  const std::uint64_t count = in.BigEndian(4);
+  if (!in.ok()) return BadBinary("a record");
   if (count != shape.fields().size()) {
     return Refuse(state::kMismatch, fmt::format("wrong number of columns: {}, expected {}", count,
                                                 shape.fields().size()));
   }
   Row values;
   for (const Field& field : shape.fields()) {
-    const auto type = static_cast<Oid>(in.Unsigned(4));
+    const auto type = static_cast<Oid>(in.BigEndian(4));
     const std::int32_t size = in.Int4();
-    if (!in.good() || size < -1 || size > std::ssize(in.rest())) return BadBinary("a record");
+    if (!in.ok() || size < -1 || size > std::ssize(in.rest())) return BadBinary("a record");
     // The OIDs of users' types differ between databases.
     if (type != field.type && !IsOfCatalog(type) && !IsOfCatalog(field.type)) {
       return Refuse(
@@ -113,19 +113,19 @@ SqlResult<Datum> RecordFromBinary(const RowShape& shape, std::string_view bytes,
     values.emplace_back();
     if (size == -1) continue;
     const auto length = static_cast<std::size_t>(size);
-    auto value = ReadAny(field.type, field.modifier, in.Bytes(length), style, depth + 1);
+    auto value = ReadAny(field.type, field.modifier, in.Take(length), style, depth + 1);
     if (!value) return value;
     values.back() = std::move(*value);
   }
-  if (!in.complete()) return BadBinary("a record");
+  if (!in.Finished()) return BadBinary("a record");
   return shape.Record(std::move(values));
 }
 
 SqlResult<Datum> IntegerFromBinary(Oid type, std::int32_t modifier, std::string_view bytes) {
   const int width = WidthOf(type);
   WireReader in(bytes);
-  const std::uint64_t bits = in.Unsigned(static_cast<std::size_t>(width));
-  if (!in.complete()) return BadBinary(FormatType(type, -1));
+  const std::uint64_t bits = in.BigEndian(static_cast<std::size_t>(width));
+  if (!in.Finished()) return BadBinary(FormatType(type, -1));
   switch (type) {
     case type_oid::kInt2:
       return Integer(static_cast<std::int16_t>(bits));
@@ -155,7 +155,7 @@ SqlResult<Datum> TimetzFromBinary(std::int32_t modifier, std::string_view bytes)
   WireReader in(bytes);
   const std::int64_t time = in.Int8();
   const std::int32_t west = in.Int4();
-  if (!in.complete()) return BadBinary("time with time zone");
+  if (!in.Finished()) return BadBinary("time with time zone");
   if (time < 0 || time > kMicrosecondsADay) return Refuse(state::kDateRange, "time out of range");
   constexpr std::int32_t kWestMax = 16 * 3600;
   if (west <= -kWestMax || west >= kWestMax) {
@@ -166,8 +166,8 @@ SqlResult<Datum> TimetzFromBinary(std::int32_t modifier, std::string_view bytes)
 
 SqlResult<Datum> RealFromBinary(Oid type, std::string_view bytes) {
   WireReader in(bytes);
-  const std::uint64_t bits = in.Unsigned(type == type_oid::kFloat4 ? 4 : 8);
-  if (!in.complete()) return BadBinary(FormatType(type, -1));
+  const std::uint64_t bits = in.BigEndian(type == type_oid::kFloat4 ? 4 : 8);
+  if (!in.Finished()) return BadBinary(FormatType(type, -1));
   if (type == type_oid::kFloat8) return Datum(std::bit_cast<double>(bits));
   return Datum(static_cast<double>(std::bit_cast<float>(static_cast<std::uint32_t>(bits))));
 }
@@ -206,7 +206,7 @@ SqlResult<Datum> ReadAny(Oid type, std::int32_t modifier, std::string_view bytes
     case Form::kInterval: {
       WireReader in(bytes);
       Interval interval{.microseconds = in.Int8(), .days = in.Int4(), .months = in.Int4()};
-      if (!in.complete()) return BadBinary("interval");
+      if (!in.Finished()) return BadBinary("interval");
       return Then(ApplyIntervalModifier(interval, modifier),
                   [](const Interval& fitted) { return Datum(fitted); });
     }

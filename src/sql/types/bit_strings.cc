@@ -100,7 +100,7 @@ SqlResult<std::string> BitsFromBinary(Oid /*type*/, std::string_view bytes, cons
   const std::int64_t length = in.Int4();
   if (length < 0 || length > kBitsMax)
     return Refuse(state::kBadBinary, "invalid length in external bit string");
-  const std::string_view bits = in.Bytes(static_cast<std::size_t>((length + 7) / 8));
+  const std::string_view bits = in.Take(static_cast<std::size_t>((length + 7) / 8));
   if (auto read = in.Finish(); !read) return std::unexpected(std::move(read.error()));
   return BitsOfBytes(bits, length);
 }

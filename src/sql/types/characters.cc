@@ -1,6 +1,7 @@
 #include <algorithm>
 #include <cstring>
 
+#include "base/user_text.h"
 #include "sql/types/forms.h"
 #include "sql/types/texts.h"
 
@@ -80,20 +81,8 @@ std::string_view Clipped(std::string_view text, std::size_t bytes_max) {
   return text.substr(0, bytes_max);
 }
 
-std::string ToLower(std::string_view text) {
-  std::string out(text);
-  for (char& c : out) {
-    if (c >= 'A' && c <= 'Z') c = static_cast<char>(c + 32);
-  }
-  return out;
-}
-std::string ToUpper(std::string_view text) {
-  std::string out(text);
-  for (char& c : out) {
-    if (c >= 'a' && c <= 'z') c = static_cast<char>(c - 32);
-  }
-  return out;
-}
+std::string ToLower(std::string_view text) { return user_text::Lowercase(text); }
+std::string ToUpper(std::string_view text) { return user_text::Uppercase(text); }
 
 SqlResult<Datum> FitText(Oid type, const Datum& value, std::int32_t modifier, bool on_request) {
   constexpr std::int32_t kHeader = 4;

@@ -29,12 +29,12 @@ SqlResult<std::string> LsnFromText(Oid /*type*/, std::string_view text, const Te
 }
 
 std::string LsnToText(Oid /*type*/, std::string_view value, const TextStyle& /*style*/) {
-  const std::uint64_t lsn = WireReader(value).Unsigned(kLsnBytes);
+  const std::uint64_t lsn = WireReader(value).BigEndian(kLsnBytes);
   return fmt::format("{:X}/{:X}", lsn >> 32U, lsn & UINT32_MAX);
 }
 
 Numeric NumericOfLsn(const Datum& lsn) {
-  return {mpz_class(WireReader(lsn.text()).Unsigned(kLsnBytes)), 0};
+  return {mpz_class(WireReader(lsn.text()).BigEndian(kLsnBytes)), 0};
 }
 
 SqlResult<Datum> LsnOfNumeric(const Numeric& value) {

@@ -5,6 +5,7 @@
 #include <cmath>
 #include <cstdlib>
 
+#include "base/user_text.h"
 #include "sql/types/reals.h"
 
 namespace coterie::sql {
@@ -90,12 +91,7 @@ std::string RealToText(double value, bool single, int extra_digits) {
   return std::string(buffer, static_cast<std::size_t>(size));
 }
 
-std::string_view Trimmed(std::string_view text) {
-  constexpr std::string_view kBlanks = " \t\n\r\v\f";
-  const std::size_t first = text.find_first_not_of(kBlanks);
-  if (first == std::string_view::npos) return {};
-  return text.substr(first, text.find_last_not_of(kBlanks) - first + 1);
-}
+std::string_view Trimmed(std::string_view text) { return user_text::Trimmed(text, " \t\n\r\v\f"); }
 
 bool IsWord(std::string_view text, std::string_view lower) {
   return std::ranges::equal(text, lower, [](char a, char b) {

@@ -1,6 +1,6 @@
 #include <algorithm>
-#include <charconv>
 
+#include "base/text.h"
 #include "sql/types/enums.h"
 #include "sql/types/extensions/extension.h"
 #include "sql/types/missing_types.h"
@@ -29,13 +29,6 @@ constexpr IoFunction kIoFunctions[] = {
 #undef COT_TYPE_IO
 #undef COT_IO_FUNCTION
 };
-
-std::optional<Oid> NumberOf(std::string_view text) {
-  Oid oid = 0;
-  const auto read = std::from_chars(text.data(), text.data() + text.size(), oid);
-  if (read.ec != std::errc{} || read.ptr != text.data() + text.size()) return std::nullopt;
-  return oid;
-}
 
 bool IsSearchRegType(Oid type) {
   return type == type_oid::kRegconfig || type == type_oid::kRegdictionary;
@@ -94,7 +87,7 @@ TypeIo TypeIoOf(Oid type) {
 SqlResult<Datum> RegFromText(Oid reg_type, std::string_view text, const TextStyle& style) {
   const std::string_view name = Trimmed(text);
   if (name == "-") return Integer(0);
-  if (const auto number = NumberOf(name)) return Integer(*number);
+  if (const auto number = text::ParseInt<Oid>(name)) return Integer(*number);
   if (reg_type == type_oid::kRegtype) {
     const auto type = ReadTypeName(name);
     if (!type) return std::unexpected(type.error());

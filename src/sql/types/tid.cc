@@ -44,8 +44,8 @@ SqlResult<std::string> TidFromText(Oid /*type*/, std::string_view text, const Te
 std::string TidToText(Oid /*type*/, std::string_view value, const TextStyle& /*style*/) {
   if (value.size() > kTidBytes) return fmt::format("({},0)", BytesToText(value, false).substr(1));
   WireReader in(value);
-  const std::uint64_t block = in.Unsigned(4);
-  return fmt::format("({},{})", block, in.Unsigned(2));
+  const std::uint64_t block = in.BigEndian(4);
+  return fmt::format("({},{})", block, in.BigEndian(2));
 }
 
 }  // namespace

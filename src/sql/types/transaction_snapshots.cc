@@ -35,10 +35,10 @@ struct TransactionSnapshot {
 
 std::optional<TransactionSnapshot> ReadTransactionSnapshot(std::string_view bytes) {
   WireReader reader(bytes);
-  const std::uint64_t count = reader.Unsigned(4);
-  TransactionSnapshot out{.xmin = reader.Unsigned(8), .xmax = reader.Unsigned(8)};
-  if (!reader.good() || reader.rest().size() != 8 * count) return std::nullopt;
-  while (!reader.rest().empty()) out.in_progress.push_back(reader.Unsigned(8));
+  const std::uint64_t count = reader.BigEndian(4);
+  TransactionSnapshot out{.xmin = reader.BigEndian(8), .xmax = reader.BigEndian(8)};
+  if (!reader.ok() || reader.rest().size() != 8 * count) return std::nullopt;
+  while (!reader.rest().empty()) out.in_progress.push_back(reader.BigEndian(8));
   return out.IsValid() ? std::optional(std::move(out)) : std::nullopt;
 }
 

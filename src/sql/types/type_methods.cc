@@ -80,38 +80,15 @@ int CompareCustomValues(Oid type, std::string_view a, std::string_view b) {
   return methods.sort_key(type, a).compare(methods.sort_key(type, b));
 }
 
-std::uint64_t WireReader::Unsigned(std::size_t bytes) {
-  std::uint64_t value = 0;
-  for (const char byte : Bytes(bytes)) value = (value << 8U) | static_cast<std::uint8_t>(byte);
-  return value;
-}
-
-std::string_view WireReader::Bytes(std::size_t count) {
-  if (count > rest_.size()) {
-    good_ = false;
-    rest_ = {};
-    return {};
-  }
-  const std::string_view bytes = rest_.substr(0, count);
-  rest_.remove_prefix(count);
-  return bytes;
-}
-
-std::string_view WireReader::String() {
-  const std::string_view text = Bytes(rest_.find('\0'));
-  Bytes(1);
-  return text;
-}
-
 SqlStatus WireReader::Finish() const {
-  if (!good_) return Refuse(state::kProtocol, "insufficient data left in message");
-  if (!rest_.empty()) return Refuse(state::kBadBinary, "incorrect binary data format");
+  if (!ok()) return Refuse(state::kProtocol, "insufficient data left in message");
+  if (!rest().empty()) return Refuse(state::kBadBinary, "incorrect binary data format");
   return {};
 }
 
 SqlResult<std::string> FixedFromBinary(std::string_view bytes, std::size_t size) {
   WireReader in(bytes);
-  in.Bytes(size);
+  in.Take(size);
   if (auto read = in.Finish(); !read) return std::unexpected(std::move(read.error()));
   return std::string(bytes);
 }

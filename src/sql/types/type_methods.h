@@ -6,6 +6,7 @@
 #include <string>
 #include <string_view>
 
+#include "base/byte_reader.h"
 #include "sql/types/calls.h"
 
 /// Defines the methods of the types that `of` lists by pg_type's names, with blanks between. It
@@ -74,29 +75,15 @@ std::string SortKeyOf(Oid type, std::string_view value);
 std::optional<std::string> CustomValueOfSortKey(Oid type, std::string_view key);
 int CompareCustomValues(Oid type, std::string_view a, std::string_view b);
 
-/// Reads big-endian numbers and bytes off the front of a value in the wire's binary format. Past
-/// the end it gives zeros, and Finish fails.
-class WireReader {
+/// Reads a value in the wire's binary format.
+class WireReader : public ByteReader {
  public:
-  explicit WireReader(std::string_view bytes) : rest_(bytes) {}
+  using ByteReader::ByteReader;
 
-  /// Requires: `bytes` is at most 8.
-  std::uint64_t Unsigned(std::size_t bytes);
-  std::int32_t Int4() { return static_cast<std::int32_t>(Unsigned(4)); }
-  std::int64_t Int8() { return static_cast<std::int64_t>(Unsigned(8)); }
-  std::string_view Bytes(std::size_t count);
-  /// Up to a zero byte, which is taken too.
-  std::string_view String();
-  std::string_view rest() const { return rest_; }
-  bool good() const { return good_; }
-  /// Whether Finish would succeed.
-  bool complete() const { return good_ && rest_.empty(); }
+  std::int32_t Int4() { return static_cast<std::int32_t>(BigEndian(4)); }
+  std::int64_t Int8() { return static_cast<std::int64_t>(BigEndian(8)); }
   /// Errors: 08P01, there were too few bytes; 22P03, some are left.
   SqlStatus Finish() const;
-
- private:
-  std::string_view rest_;
-  bool good_ = true;
 };
 
 /// The binary forms of a type that is held as on the wire. Errors: as of WireReader::Finish.

@@ -5,6 +5,7 @@
 #include <charconv>
 #include <unordered_map>
 
+#include "base/user_text.h"
 #include "sql/types/reals.h"
 #include "sql/types/text_cursor.h"
 #include "sql/types/texts.h"
@@ -139,8 +140,7 @@ std::unexpected<SqlError> NoZone(std::string_view zone) {
 }  // namespace
 
 const ZoneAbbreviation* FindZoneAbbreviation(std::string_view name) {
-  std::string lower(name);
-  std::ranges::transform(lower, lower.begin(), [](unsigned char c) { return std::tolower(c); });
+  const std::string lower = user_text::Lowercase(name);
   const auto at = std::ranges::lower_bound(kAbbreviations, lower, {}, &ZoneAbbreviation::name);
   return at != std::end(kAbbreviations) && at->name == lower ? &*at : nullptr;
 }

@@ -58,7 +58,7 @@ def files_as_people_save_them(demo):
     for name, data in {
             "plain": plain, "crlf": windows.encode(), "cr": windows.replace("\r\n", "\r").encode(), "unended": plain[:-1],
             "bom": codecs.BOM_UTF8 + plain, "utf16": windows.encode("utf-16"), "utf16be": codecs.BOM_UTF16_BE + PEOPLE.encode("utf-16-be"),
-            "utf16-unmarked": PEOPLE.encode("utf-16-le"), "gzip": gzip.compress(codecs.BOM_UTF8 + plain),
+            "gzip": gzip.compress(codecs.BOM_UTF8 + plain),
             "members": b"".join(gzip.compress(bytes([byte])) for byte in PEOPLE.encode("utf-16")) + bytes(100)}.items():
         url = bucket.put(name, data)
         sql.gives(f"SELECT * FROM coterie.files({url}, header => true) AS f{COLUMNS}", ROWS)
@@ -92,6 +92,7 @@ def bad_input_names_its_line_and_cause(demo):
             ('1,a\n2,"b\n3,c\n', "22P04", "line 2", "never closed"), ("1,a\n2,b\r\n", "22P04", "line 2", "end alike"),
             (b"1,a\n2,\xe9\n", "22021", "line 2", "WIN1252"), ("1,a\n2,".encode("utf-16") + b"\0\xdc", "22021", "line 2", "UTF-16"),
             ("1,a\n".encode("utf-16")[:-1], "22021", "UTF-16"), ("1,a\n".encode("utf-32"), "22P04", "UTF-32"),
+            ("1,a\n".encode("utf-16-le"), "22021", "0x00", "byte order mark"),
             (packed[:-3], "22P04", "truncated"), (packed[:-8] + bytes(8), "22P04", "damaged"), (packed + b"more", "22P04", "damaged"),
             (archive.getvalue(), "22P04", "ZIP"), (bz2.compress(b"1,a\n"), "22P04", "bzip2"), (lzma.compress(b"1,a\n"), "22P04", "xz"),
             (b"1,abcdefghi\0jklmnopqr\n", "22021", "0x00"), (b"1,abcdefghijklm\x80nopqrstu\n", "22021", "0x80"),

@@ -278,14 +278,14 @@ void Restore(const Call& call) {
   while (!in.rest().empty()) {
     if (in.Byte() != kLibraryOpcode) return call.reply.Error("ERR given type is not a function");
     std::string text = in.String();
-    if (in.damaged()) break;
+    if (!in.ok()) break;
     bytes += text.size();
     if (bytes > kLibrariesBytesMax) return call.reply.Error("ERR " + TooLarge());
     auto library = Keep(call, text, call.reply);
     if (!library) return;
     libraries.emplace_back(std::move(*library), std::move(text));
   }
-  if (in.damaged()) return call.reply.Error("ERR Failed loading library data");
+  if (!in.ok()) return call.reply.Error("ERR Failed loading library data");
   Modify(call, [&](All& all) {
     if (flush) all = {};
     std::string error;

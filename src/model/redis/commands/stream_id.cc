@@ -1,8 +1,7 @@
 #include "model/redis/commands/stream_id.h"
 
-#include <charconv>
-
 #include "base/coding.h"
+#include "base/text.h"
 
 namespace coterie::redis::ordered {
 namespace {
@@ -12,11 +11,7 @@ constexpr std::uint64_t kMax = std::numeric_limits<std::uint64_t>::max();
 /// As strtoull takes them: leading zeros and a plus are no fault.
 std::optional<std::uint64_t> ParseUnsigned(std::string_view text) {
   if (text.starts_with('+')) text.remove_prefix(1);
-  std::uint64_t value = 0;
-  const char* end = text.data() + text.size();
-  const auto [at, error] = std::from_chars(text.data(), end, value);
-  if (text.empty() || error != std::errc() || at != end) return std::nullopt;
-  return value;
+  return text::ParseUnsigned(text);
 }
 
 }  // namespace

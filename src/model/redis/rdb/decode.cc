@@ -21,14 +21,14 @@ using Strings = std::vector<std::string>;
 
 Strings ReadStrings(Input& in, std::size_t count) {
   Strings out;
-  while (out.size() < count && !in.damaged()) out.push_back(in.String());
+  while (out.size() < count && in.ok()) out.push_back(in.String());
   return out;
 }
 
 /// A collection in one piece.
 Strings ReadPiece(Input& in, Pieces (*read)(std::string_view)) {
   auto pieces = read(in.String());
-  if (!pieces) in.Refuse();
+  if (!pieces) in.Fail();
   return pieces ? std::move(*pieces) : Strings();
 }
 
@@ -50,7 +50,7 @@ double ReadOldScore(Input& in) {
 }
 
 void ReadSortedSet(Input& in, Type type, Value& value) {
-  for (std::size_t left = in.Count(); left > 0 && !in.damaged(); --left) {
+  for (std::size_t left = in.Count(); left > 0 && in.ok(); --left) {
     std::string member = in.String();
     const double score =
         type == Type::kSortedSet ? ReadOldScore(in) : std::bit_cast<double>(in.LittleEndian(8));
@@ -60,10 +60,10 @@ void ReadSortedSet(Input& in, Type type, Value& value) {
 
 void ReadScoredPiece(Input& in, Pieces (*read)(std::string_view), Value& value) {
   Strings pieces = ReadPiece(in, read);
-  if (pieces.size() % 2 != 0) return in.Refuse();
+  if (pieces.size() % 2 != 0) return in.Fail();
   for (std::size_t i = 0; i < pieces.size(); i += 2) {
     const auto score = ScoreOf(pieces[i + 1]);
-    if (!score) return in.Refuse();
+    if (!score) return in.Fail();
     value.scored.emplace_back(std::move(pieces[i]), *score);
   }
 }
@@ -71,9 +71,9 @@ void ReadScoredPiece(Input& in, Pieces (*read)(std::string_view), Value& value) 
 /// Each field behind its deadline, which is 0, or 1 and what it is after the first of all.
 void ReadExpiringHash(Input& in, Value& value) {
   const std::uint64_t first = in.LittleEndian(8);
-  for (std::size_t left = in.Count(); left > 0 && !in.damaged(); --left) {
+  for (std::size_t left = in.Count(); left > 0 && in.ok(); --left) {
     const std::uint64_t after = in.Length();
-    if (after != 0 && std::max(first, after) > kDeadlineMax) return in.Refuse();
+    if (after != 0 && std::max(first, after) > kDeadlineMax) return in.Fail();
     value.deadlines.push_back(after == 0 ? 0 : first + after - 1);
     value.elements.push_back(in.String());
     value.elements.push_back(in.String());
@@ -82,7 +82,7 @@ void ReadExpiringHash(Input& in, Value& value) {
 
 /// Field, value and deadline in turn; -1 is no deadline.
 void ReadValkeyExpiringHash(Input& in, Value& value) {
-  for (std::size_t left = in.Count(); left > 0 && !in.damaged(); --left) {
+  for (std::size_t left = in.Count(); left > 0 && in.ok(); --left) {
     value.elements.push_back(in.String());
     value.elements.push_back(in.String());
     const auto at_ms = static_cast<std::int64_t>(in.LittleEndian(8));
@@ -95,11 +95,11 @@ void ReadValkeyExpiringHash(Input& in, Value& value) {
 void ReadExpiringPiece(Input& in, Value& value) {
   in.LittleEndian(8);
   Strings pieces = ReadPiece(in, ReadListpack);
-  if (pieces.size() % 3 != 0) return in.Refuse();
+  if (pieces.size() % 3 != 0) return in.Fail();
   for (std::size_t i = 0; i < pieces.size(); i += 3) {
     const char* const end = pieces[i + 2].data() + pieces[i + 2].size();
     const auto read = std::from_chars(pieces[i + 2].data(), end, value.deadlines.emplace_back());
-    if (read.ec != std::errc() || read.ptr != end) return in.Refuse();
+    if (read.ec != std::errc() || read.ptr != end) return in.Fail();
     value.elements.push_back(std::move(pieces[i]));
     value.elements.push_back(std::move(pieces[i + 1]));
   }
@@ -108,13 +108,13 @@ void ReadExpiringPiece(Input& in, Value& value) {
 /// A list of pieces, or of elements that are too large for one.
 void ReadQuicklist(Input& in, Type type, Value& value) {
   enum Container : std::uint64_t { kPlain = 1, kPacked = 2 };
-  for (std::size_t left = in.Count(); left > 0 && !in.damaged(); --left) {
+  for (std::size_t left = in.Count(); left > 0 && in.ok(); --left) {
     const std::uint64_t container = type == Type::kListQuicklist2 ? in.Length() : kPacked;
     if (container == kPlain) {
       value.elements.push_back(in.String());
       continue;
     }
-    if (container != kPacked) return in.Refuse();
+    if (container != kPacked) return in.Fail();
     std::ranges::move(ReadPiece(in, type == Type::kListQuicklist2 ? ReadListpack : ReadZiplist),
                       std::back_inserter(value.elements));
   }
@@ -125,7 +125,7 @@ std::string ReadArrayElement(Input& in) {
   if (is(ArrayTag::kString) || is(ArrayTag::kShortString)) return in.String();
   const std::uint64_t bits = in.LittleEndian(8);
   if (is(ArrayTag::kInteger)) return std::to_string(static_cast<std::int64_t>(bits));
-  if (!is(ArrayTag::kDouble)) in.Refuse();
+  if (!is(ArrayTag::kDouble)) in.Fail();
   // Redis keeps a text as a double only if it has a decimal point and prints the same again.
   std::string text = FormatDouble(std::bit_cast<double>(bits));
   if (text.find_first_not_of("-0123456789") == std::string::npos) text += ".0";
@@ -136,12 +136,12 @@ void ReadArray(Input& in, Array& array) {
   constexpr std::uint64_t kNoIndex = std::numeric_limits<std::uint64_t>::max();
   const std::size_t count = in.Count();
   const std::uint64_t inserted = in.Length();
-  if (inserted > 1) return in.Refuse();
+  if (inserted > 1) return in.Fail();
   if (inserted == 1) array.next = in.Length() + 1;
-  while (array.elements.size() < count && !in.damaged()) {
+  while (array.elements.size() < count && in.ok()) {
     const std::uint64_t index = in.Length();
     const bool ascends = array.elements.empty() || index > array.elements.back().first;
-    if (!ascends || index == kNoIndex) return in.Refuse();
+    if (!ascends || index == kNoIndex) return in.Fail();
     array.elements.emplace_back(index, ReadArrayElement(in));
   }
 }
@@ -238,7 +238,7 @@ void Read(Input& in, Type type, Value& value) {
       is(Value::Type::kArray);
       return ReadArray(in, value.array);
     default:
-      in.Refuse();
+      in.Fail();
   }
 }
 
@@ -264,7 +264,7 @@ std::optional<Value> Decode(std::string_view& in, Dialect dialect, std::size_t b
   const std::uint8_t type = input.Byte();
   if (!IsKnownType(type, dialect)) return std::nullopt;
   Read(input, static_cast<Type>(type), value);
-  if (input.damaged() || !IsSound(value)) return std::nullopt;
+  if (!input.ok() || !IsSound(value)) return std::nullopt;
   in = input.rest();
   return value;
 }

@@ -1,5 +1,7 @@
 #include "model/redis/rdb/input.h"
 
+#include <liblzf/lzf.h>
+
 #include <algorithm>
 #include <utility>
 
@@ -18,37 +20,6 @@ std::string NumberText(std::uint64_t bits) {
 
 }  // namespace
 
-std::string_view Input::Take(std::size_t size) {
-  if (size > rest_.size()) {
-    Refuse();
-    return {};
-  }
-  const std::string_view taken = rest_.substr(0, size);
-  rest_.remove_prefix(size);
-  return taken;
-}
-
-std::uint8_t Input::Byte() {
-  const std::string_view byte = Take(1);
-  return byte.empty() ? std::uint8_t{0} : static_cast<std::uint8_t>(byte.front());
-}
-
-std::uint64_t Input::LittleEndian(std::size_t bytes) {
-  std::uint64_t number = 0;
-  int shift = 0;
-  for (const char c : Take(bytes)) {
-    number |= std::uint64_t{static_cast<unsigned char>(c)} << shift;
-    shift += 8;
-  }
-  return number;
-}
-
-std::uint64_t Input::BigEndian(std::size_t bytes) {
-  std::uint64_t number = 0;
-  for (const char c : Take(bytes)) number = number << 8 | static_cast<unsigned char>(c);
-  return number;
-}
-
 std::uint64_t Input::LengthBehind(std::uint8_t head) {
   switch (head >> 6) {
     case k6Bits:
@@ -58,7 +29,7 @@ std::uint64_t Input::LengthBehind(std::uint8_t head) {
     default:
       if (head == k32Bits) return BigEndian(4);
       if (head == k64Bits) return BigEndian(8);
-      Refuse();
+      Fail();
       return 0;
   }
 }
@@ -67,8 +38,8 @@ std::uint64_t Input::Length() { return LengthBehind(Byte()); }
 
 std::size_t Input::Count() {
   const std::uint64_t count = Length();
-  if (count <= rest_.size()) return count;
-  Refuse();
+  if (count <= rest().size()) return count;
+  Fail();
   return 0;
 }
 
@@ -80,7 +51,7 @@ std::string Input::Compressed() {
     auto text = Decompress(bytes, size);
     if (text) return std::move(*text);
   }
-  Refuse();
+  Fail();
   return {};
 }
 
@@ -97,32 +68,22 @@ std::string Input::String() {
     case kLzf:
       return Compressed();
     default:
-      Refuse();
+      Fail();
       return {};
   }
 }
 
-// A byte below 32 stands before so many bytes and one more; a greater one for a copy of what came
-// before: how much in its three highest bits (7: and the next byte), from how far back in the rest
-// and the next byte [LZF].
 std::optional<std::string> Decompress(std::string_view compressed, std::size_t size) {
-  Input in(compressed);
-  std::string out;
-  while (!in.rest().empty()) {
-    const std::uint8_t head = in.Byte();
-    if (head < 32) {
-      out.append(in.Take(std::size_t{head} + 1));
-    } else {
-      std::size_t length = head >> 5;
-      if (length == 7) length += in.Byte();
-      const std::size_t back = (static_cast<std::size_t>(head & 31) << 8 | in.Byte()) + 1;
-      if (back > out.size()) return std::nullopt;
-      // It may run into what it makes.
-      for (std::size_t i = 0; i < length + 2; ++i) out += out[out.size() - back];
-    }
-    if (in.damaged() || out.size() > size) return std::nullopt;
-  }
-  if (out.size() != size) return std::nullopt;
+  // Three bytes stand for at most 264, so a false size cannot claim much memory.
+  constexpr std::size_t kRatioMax = 88;
+  if (size > compressed.size() * kRatioMax || std::max(size, compressed.size()) > UINT32_MAX)
+    return std::nullopt;
+  // liblzf reads one byte of an empty input, and returns 0 for an error.
+  if (size == 0) return compressed.empty() ? std::optional(std::string()) : std::nullopt;
+  std::string out(size, '\0');
+  const unsigned made = lzf_decompress(compressed.data(), static_cast<unsigned>(compressed.size()),
+                                       out.data(), static_cast<unsigned>(size));
+  if (made != size) return std::nullopt;
   return out;
 }
 

@@ -7,30 +7,18 @@
 #include <string_view>
 #include <vector>
 
+#include "base/byte_reader.h"
 #include "model/redis/rdb/value.h"
 
 namespace coterie::redis::rdb {
 
-/// Reads the parts of a value. After the first one that is damaged all are empty, and `damaged`.
-class Input {
+/// Reads the parts of a value.
+class Input : public ByteReader {
  public:
   /// `made_max` bounds what compressed strings may expand to.
   explicit Input(std::string_view bytes, std::size_t made_max = kValueBytesMax)
-      : rest_(bytes), made_max_(made_max) {}
+      : ByteReader(bytes), made_max_(made_max) {}
 
-  bool damaged() const { return damaged_; }
-  /// The value cannot be right.
-  void Refuse() {
-    damaged_ = true;
-    rest_ = {};
-  }
-  std::string_view rest() const { return rest_; }
-
-  std::string_view Take(std::size_t size);
-  std::uint8_t Byte();
-  /// `bytes` of them, at most 8.
-  std::uint64_t LittleEndian(std::size_t bytes);
-  std::uint64_t BigEndian(std::size_t bytes);
   std::uint64_t Length();
   /// Of things that take a byte each at least: more than there are bytes is damage.
   std::size_t Count();
@@ -41,9 +29,7 @@ class Input {
   std::string Compressed();
   std::uint64_t LengthBehind(std::uint8_t head);
 
-  std::string_view rest_;
   std::size_t made_max_;
-  bool damaged_ = false;
   std::size_t made_ = 0;  ///< bytes out of compressed ones
 };
 

@@ -1,8 +1,8 @@
 // Listpacks, ziplists and intsets: small collections in one piece of memory.
 #include <algorithm>
-#include <charconv>
 #include <utility>
 
+#include "base/text.h"
 #include "model/redis/rdb/input.h"
 
 namespace coterie::redis::rdb {
@@ -43,7 +43,7 @@ std::string ReadListpackElement(Input& in, std::uint8_t head) {
     case 0xf4:
       return Text(in.LittleEndian(8), 64);
     default:
-      in.Refuse();
+      in.Fail();
       return {};
   }
 }
@@ -67,7 +67,7 @@ std::string ReadZiplistElement(Input& in) {
     case 0xfe:
       return Text(in.LittleEndian(1), 8);
     default:
-      if (head < 0xf1 || head > 0xfd) in.Refuse();
+      if (head < 0xf1 || head > 0xfd) in.Fail();
       return std::to_string((head & 0x0f) - 1);
   }
 }
@@ -76,14 +76,6 @@ std::string LittleEndian(std::uint64_t number, std::size_t bytes) {
   std::string out;
   for (std::size_t i = 0; i < bytes; ++i) out += static_cast<char>(number >> 8 * i);
   return out;
-}
-
-/// A number written as Redis would write it.
-std::optional<std::int64_t> NumberOf(std::string_view text) {
-  std::int64_t number = 0;
-  const auto [at, error] = std::from_chars(text.data(), text.data() + text.size(), number);
-  if (error != std::errc() || at != text.data() + text.size()) return std::nullopt;
-  return std::to_string(number) == text ? std::optional(number) : std::nullopt;
 }
 
 }  // namespace
@@ -96,7 +88,7 @@ Pieces ReadListpack(std::string_view bytes) {
   for (;;) {
     const std::size_t before = in.rest().size();
     const std::uint8_t head = in.Byte();
-    if (in.damaged() || size != bytes.size()) return std::nullopt;
+    if (!in.ok() || size != bytes.size()) return std::nullopt;
     if (head == kEnd) break;
     out.push_back(ReadListpackElement(in, head));
     in.Take(BackLength(before - in.rest().size()));
@@ -113,7 +105,7 @@ Pieces ReadZiplist(std::string_view bytes) {
   const std::uint64_t count = in.LittleEndian(2);
   std::vector<std::string> out;
   while (!in.rest().starts_with(static_cast<char>(kEnd))) {
-    if (in.damaged() || in.rest().empty() || size != bytes.size()) return std::nullopt;
+    if (!in.ok() || in.rest().empty() || size != bytes.size()) return std::nullopt;
     out.push_back(ReadZiplistElement(in));
   }
   if (in.rest().size() != 1 || (count != kUncounted && count != out.size())) return std::nullopt;
@@ -144,7 +136,7 @@ void Listpack::AddEntry(const std::string& entry) {
 }
 
 void Listpack::Add(std::string_view element) {
-  const auto number = NumberOf(element);
+  const auto number = text::ParseCanonicalInt(element);
   if (number) return Add(*number);
   const std::size_t size = element.size();
   std::string entry;

@@ -12,7 +12,7 @@ namespace {
 class Elements {
  public:
   explicit Elements(std::vector<std::string> elements) : elements_(std::move(elements)) {}
-  bool damaged() const { return damaged_; }
+  bool ok() const { return !damaged_; }
   bool empty() const { return at_ == elements_.size(); }
   std::size_t left() const { return elements_.size() - at_; }
   std::string Next() {
@@ -51,14 +51,14 @@ bool ReadEntries(StreamId first, Elements in, std::vector<Stream::Entry>& out) {
   for (std::string& name : names) name = in.Next();
   if (in.Number() != 0) return false;
   std::size_t read = 0;
-  for (std::size_t left = live + deleted; left > 0 && !in.damaged(); --left) {
+  for (std::size_t left = live + deleted; left > 0 && in.ok(); --left) {
     const std::int64_t flags = in.Number();
     Stream::Entry entry;
     entry.id.ms = first.ms + static_cast<std::uint64_t>(in.Number());
     entry.id.sequence = first.sequence + static_cast<std::uint64_t>(in.Number());
     const bool same = (flags & kSameFields) != 0;
     const std::size_t fields = same ? names.size() : in.Count();
-    for (std::size_t i = 0; i < fields && !in.damaged(); ++i) {
+    for (std::size_t i = 0; i < fields && in.ok(); ++i) {
       entry.words.push_back(same ? names[i] : in.Next());
       entry.words.push_back(in.Next());
     }
@@ -68,7 +68,7 @@ bool ReadEntries(StreamId first, Elements in, std::vector<Stream::Entry>& out) {
     if (!out.empty() && entry.id <= out.back().id) return false;
     out.push_back(std::move(entry));
   }
-  return !in.damaged() && in.empty() && read == live;
+  return in.ok() && in.empty() && read == live;
 }
 
 StreamId ReadRawId(Input& in) {
@@ -86,13 +86,13 @@ Stream::Consumer ReadConsumer(Input& in, Type type, std::map<StreamId, Stream::P
   consumer.name = in.String();
   consumer.seen_ms = static_cast<std::int64_t>(in.LittleEndian(8));
   if (type >= Type::kStream3) consumer.active_ms = static_cast<std::int64_t>(in.LittleEndian(8));
-  for (std::size_t left = in.Count(); left > 0 && !in.damaged(); --left) {
+  for (std::size_t left = in.Count(); left > 0 && in.ok(); --left) {
     // Each is somebody's, and nobody else's.
     auto found = pending.extract(ReadRawId(in));
     if (found) {
       consumer.pending.push_back(found.mapped());
     } else {
-      in.Refuse();
+      in.Fail();
     }
   }
   std::ranges::sort(consumer.pending, {}, &Stream::Pending::id);
@@ -102,7 +102,7 @@ Stream::Consumer ReadConsumer(Input& in, Type type, std::map<StreamId, Stream::P
 void ReadReleased(Input& in, std::map<StreamId, Stream::Pending>& pending, Stream::Group& group) {
   for (std::size_t left = in.Count(); left > 0; --left) {
     auto found = pending.extract(ReadRawId(in));
-    if (!found) return in.Refuse();
+    if (!found) return in.Fail();
     group.released.push_back(found.mapped());
   }
 }
@@ -111,12 +111,12 @@ void ReadIdempotence(Input& in, Stream::Idempotence& idempotence) {
   auto& summary = idempotence.summary;
   summary.seconds = in.Length();
   summary.size = in.Length();
-  if (summary.seconds == 0 || summary.seconds > Stream::Idempotence::kSecondsMax) in.Refuse();
-  if (summary.size == 0 || summary.size > Stream::Idempotence::kSizeMax) in.Refuse();
-  for (std::size_t producers = in.Count(); producers > 0 && !in.damaged(); --producers) {
+  if (summary.seconds == 0 || summary.seconds > Stream::Idempotence::kSecondsMax) in.Fail();
+  if (summary.size == 0 || summary.size > Stream::Idempotence::kSizeMax) in.Fail();
+  for (std::size_t producers = in.Count(); producers > 0 && in.ok(); --producers) {
     auto& producer = idempotence.producers.emplace_back();
     producer.name = in.String();
-    for (std::size_t ids = in.Count(); ids > 0 && !in.damaged(); --ids) {
+    for (std::size_t ids = in.Count(); ids > 0 && in.ok(); --ids) {
       std::string name = in.String();
       producer.added.emplace_back(std::move(name), ReadId(in));
     }
@@ -131,18 +131,18 @@ Stream::Group ReadGroup(Input& in, Type type) {
   group.last = ReadId(in);
   if (type != Type::kStream) group.read = static_cast<std::int64_t>(in.Length());
   std::map<StreamId, Stream::Pending> pending;
-  for (std::size_t left = in.Count(); left > 0 && !in.damaged(); --left) {
+  for (std::size_t left = in.Count(); left > 0 && in.ok(); --left) {
     Stream::Pending one;
     one.id = ReadRawId(in);
     one.delivered_ms = static_cast<std::int64_t>(in.LittleEndian(8));
     one.deliveries = in.Length();
-    if (!pending.emplace(one.id, one).second) in.Refuse();
+    if (!pending.emplace(one.id, one).second) in.Fail();
   }
-  for (std::size_t left = in.Count(); left > 0 && !in.damaged(); --left) {
+  for (std::size_t left = in.Count(); left > 0 && in.ok(); --left) {
     group.consumers.push_back(ReadConsumer(in, type, pending));
   }
   if (type >= Type::kStream5) ReadReleased(in, pending, group);
-  if (!pending.empty() || group.read < -1) in.Refuse();
+  if (!pending.empty() || group.read < -1) in.Fail();
   return group;
 }
 
@@ -155,16 +155,16 @@ bool HasTwice(std::vector<Named> all) {
 }  // namespace
 
 void ReadStream(Input& in, Type type, Stream& stream) {
-  for (std::size_t left = in.Count(); left > 0 && !in.damaged(); --left) {
+  for (std::size_t left = in.Count(); left > 0 && in.ok(); --left) {
     const std::string key = in.String();
     Input id(key);
     const StreamId first = ReadRawId(id);
     auto pieces = ReadListpack(in.String());
-    const bool sound = pieces && !id.damaged() && id.rest().empty() &&
+    const bool sound = pieces && id.ok() && id.rest().empty() &&
                        ReadEntries(first, Elements(std::move(*pieces)), stream.entries);
-    if (!sound) return in.Refuse();
+    if (!sound) return in.Fail();
   }
-  if (in.Length() != stream.entries.size()) return in.Refuse();
+  if (in.Length() != stream.entries.size()) return in.Fail();
   stream.last = ReadId(in);
   if (!stream.entries.empty()) stream.first = stream.entries.front().id;
   stream.added = stream.entries.size();
@@ -173,13 +173,13 @@ void ReadStream(Input& in, Type type, Stream& stream) {
     stream.deleted = ReadId(in);
     stream.added = in.Length();
   }
-  for (std::size_t left = in.Count(); left > 0 && !in.damaged(); --left) {
+  for (std::size_t left = in.Count(); left > 0 && in.ok(); --left) {
     stream.groups.push_back(ReadGroup(in, type));
-    if (HasTwice(stream.groups.back().consumers)) in.Refuse();
+    if (HasTwice(stream.groups.back().consumers)) in.Fail();
   }
   if (type >= Type::kStream4) ReadIdempotence(in, stream.idempotence);
   const bool behind = !stream.entries.empty() && stream.last < stream.entries.back().id;
-  if (behind || HasTwice(stream.groups)) in.Refuse();
+  if (behind || HasTwice(stream.groups)) in.Fail();
 }
 
 }  // namespace coterie::redis::rdb

@@ -28,6 +28,14 @@ TEST(Lzf, CopiesWhatCameBefore) {
                        5),
             std::nullopt)
       << "before the beginning";
+  EXPECT_EQ(Decompress({}, 0), "");
+  EXPECT_EQ(Decompress({}, 1), std::nullopt);
+  EXPECT_EQ(Decompress("\x05", 0), std::nullopt);
+  EXPECT_EQ(Decompress("\001ab\xe0", 11), std::nullopt);
+  EXPECT_EQ(Decompress("\001ab", SIZE_MAX), std::nullopt);
+  std::string longest = "\001aa";
+  for (int i = 0; i < 1000; ++i) longest.append("\xe0\xff\0", 3);
+  EXPECT_EQ(Decompress(longest, 264'002), std::string(264'002, 'a'));
   EXPECT_EQ(Decompress("\x05"
                        "ab"sv,
                        6),

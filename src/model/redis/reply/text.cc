@@ -3,10 +3,12 @@
 #include <algorithm>
 #include <cctype>
 #include <cerrno>
-#include <charconv>
 #include <cmath>
 #include <cstdio>
 #include <cstdlib>
+
+#include "base/text.h"
+#include "base/user_text.h"
 
 namespace coterie::redis {
 namespace {
@@ -72,13 +74,7 @@ std::optional<Float> ParseWith(std::string_view text, const Parse& parse) {
 }  // namespace
 
 std::optional<std::int64_t> ParseInteger(std::string_view text) {
-  std::int64_t value = 0;
-  const char* end = text.data() + text.size();
-  const auto [at, error] = std::from_chars(text.data(), end, value);
-  if (text.empty() || error != std::errc() || at != end) return std::nullopt;
-  const std::string_view digits = text.front() == '-' ? text.substr(1) : text;
-  if (digits.front() == '0' && text.size() > 1) return std::nullopt;  // "007", "-0"
-  return value;
+  return text::ParseCanonicalInt(text);
 }
 
 std::optional<double> ParseDouble(std::string_view text) {
@@ -107,18 +103,9 @@ bool IsWord(std::string_view any, std::string_view lower) {
   return true;
 }
 
-std::string ToUpper(std::string_view text) {
-  std::string upper(text);
-  for (char& c : upper)
-    if (c >= 'a' && c <= 'z') c = static_cast<char>(c - 32);
-  return upper;
-}
+std::string ToUpper(std::string_view text) { return user_text::Uppercase(text); }
 
-std::string ToLower(std::string_view text) {
-  std::string lower(text);
-  for (char& c : lower) c = Lower(c);
-  return lower;
-}
+std::string ToLower(std::string_view text) { return user_text::Lowercase(text); }
 
 bool GlobMatch(std::string_view pattern, std::string_view text) {
   // One '*' to come back to is enough: a later one can take over everything an earlier one could.

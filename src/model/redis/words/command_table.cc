@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <array>
 
+#include "base/user_text.h"
 #include "keyspace/traits.h"
 #include "model/redis/words/range_kind.h"
 
@@ -127,12 +128,6 @@ std::string_view NameOf(keyspace::Model model) {
   return found == keyspace::AllTraits().end() ? "none" : found->name;
 }
 
-std::string Upper(std::string_view text) {
-  std::string upper(text);
-  for (char& c : upper) c = c >= 'a' && c <= 'z' ? static_cast<char>(c - 32) : c;
-  return upper;
-}
-
 }  // namespace
 
 std::uint8_t KindOf(const keyspace::Promise& promise) {
@@ -216,7 +211,7 @@ std::string SubcommandError(const Command& command, std::span<const std::string_
       all, [&](const Subcommand& one) { return SameName(one.name, words[1]); });
   if (found == all.end())
     return fmt::format("ERR unknown subcommand '{:.128}'. Try {} HELP.", words[1],
-                       Upper(command.name));
+                       user_text::Uppercase(command.name));
   const auto n = static_cast<int>(std::min<std::size_t>(words.size(), INT32_MAX));
   if (found->arity >= 0 ? n == found->arity : n >= -found->arity) return "";
   return fmt::format("ERR wrong number of arguments for '{}|{}' command", command.name,
@@ -224,7 +219,7 @@ std::string SubcommandError(const Command& command, std::span<const std::string_
 }
 
 std::string RefusalOf(const Command& command, std::uint8_t kind, std::string_view hint) {
-  const std::string name = Upper(command.name);
+  const std::string name = user_text::Uppercase(command.name);
   const bool of_all = command.refusal == kRedisOnly || command.refusal == kNotServed ||
                       command.refusal == kPromises;
   if (command.kinds == kNobody && of_all) {
@@ -239,10 +234,12 @@ std::string RefusalOf(const Command& command, std::uint8_t kind, std::string_vie
   const std::string tail = hint.empty() ? std::string() : fmt::format("; {}", hint);
   const bool by_rule = (kind & kCells) != 0 && command.refusal != kPlain;
   if (by_rule) {
-    return fmt::format("NOT{} {} {}{}", Upper(KindText(kind)), name, TextOf(command.refusal), tail);
+    return fmt::format("NOT{} {} {}{}", user_text::Uppercase(KindText(kind)), name,
+                       TextOf(command.refusal), tail);
   }
-  return fmt::format("NOT{} {} is refused: a {} keyspace {}{}", Upper(KindText(kind)), name,
-                     KindText(kind), KindReason(kind), tail);
+  return fmt::format("NOT{} {} is refused: a {} keyspace {}{}",
+                     user_text::Uppercase(KindText(kind)), name, KindText(kind), KindReason(kind),
+                     tail);
 }
 
 }  // namespace coterie::redis

@@ -3,12 +3,12 @@
 #include <fmt/format.h>
 
 #include <algorithm>
-#include <charconv>
 #include <cstdint>
 #include <optional>
 #include <span>
 #include <utility>
 
+#include "base/text.h"
 #include "model/redis/commands/view.h"
 #include "model/redis/reply/reply_limits.h"
 #include "model/redis/reply/text.h"
@@ -22,13 +22,6 @@ namespace coterie::redis {
 namespace {
 
 using runtime::Task;
-
-std::optional<std::uint64_t> ParseUnsignedCursor(std::string_view text) {
-  std::uint64_t cursor = 0;
-  const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), cursor);
-  if (error != std::errc() || end != text.data() + text.size()) return std::nullopt;
-  return cursor;
-}
 
 /// Rewrites the error of one shard for a command that another shard has applied.
 std::string AsPartlyApplied(std::string error) {
@@ -207,7 +200,7 @@ Task<std::string> ShardFanOut::DrawKey() {
 Task<std::string> ShardFanOut::Scan() {
   const placement::Keyspace& keyspace = *context_.keyspace;
   const std::uint64_t count = keyspace.shards.size();
-  const auto cursor = ParseUnsignedCursor(words_[1]);
+  const auto cursor = text::ParseUnsigned(words_[1]);
   std::string out;
   Reply reply(out, context_.protocol);
   if (!cursor) {
@@ -225,7 +218,7 @@ Task<std::string> ShardFanOut::Scan() {
   const std::string page = co_await RunOn(shard, std::move(words));
   const auto parts = ElementsOf(page);
   if (!parts || parts->size() != 2) co_return page;
-  const std::uint64_t within = ParseUnsignedCursor(BytesOf(parts->front())).value_or(0);
+  const std::uint64_t within = text::ParseUnsigned(BytesOf(parts->front())).value_or(0);
   std::uint64_t next = (within * count) + ShardIndexOf(keyspace, shard);
   if (within == 0) {
     const auto following = std::ranges::upper_bound(shards_, shard);

@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "base/feature.h"
+#include "base/user_text.h"
 #include "sql/bind/overloads.h"
 #include "sql/catalog/extension_members.h"
 #include "sql/define/clauses.h"
@@ -168,9 +169,7 @@ SqlResult<FunctionPtr> FindRoutine(Definer& definer, const PgQuery__ObjectWithAr
     COT_TRY(CheckRoutineKind(*found[0], type, shown));
     return found[0];
   }
-  std::string word(KeywordOfRoutine(type));
-  std::ranges::transform(word, word.begin(),
-                         [](char c) { return static_cast<char>(c - 'A' + 'a'); });
+  std::string word = user_text::Lowercase(KeywordOfRoutine(type));
   const std::string name = fmt::format("{}", fmt::join(call.name, "."));
   if (found.size() > 1) {
     return std::unexpected(SqlError{

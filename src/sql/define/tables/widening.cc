@@ -2,11 +2,11 @@
 
 #include <algorithm>
 #include <bit>
-#include <cctype>
 #include <cstdint>
 #include <optional>
 #include <string>
 
+#include "base/user_text.h"
 #include "sql/guard.h"
 #include "sql/types/coercion.h"
 #include "sql/types/forms.h"
@@ -20,8 +20,7 @@ namespace {
 constexpr std::int32_t kFullTimePrecision = 6;
 
 bool IsAlwaysUtc(std::string_view zone) {
-  std::string lower(zone);
-  for (char& c : lower) c = static_cast<char>(std::tolower(static_cast<unsigned char>(c)));
+  const std::string lower = user_text::Lowercase(zone);
   std::string_view rest = lower;
   for (const std::string_view word :
        {"etc/", "utc", "uct", "gmt", "greenwich", "universal", "zulu"}) {

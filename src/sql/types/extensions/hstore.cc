@@ -35,10 +35,10 @@ std::unexpected<SqlError> TooManyHstorePairs() {
 std::optional<HstorePair> ReadHstorePair(WireReader& reader) {
   const std::int32_t key_bytes = reader.Int4();
   if (key_bytes < 0) return std::nullopt;
-  HstorePair pair{.key = reader.Bytes(static_cast<std::size_t>(key_bytes)), .value = std::nullopt};
+  HstorePair pair{.key = reader.Take(static_cast<std::size_t>(key_bytes)), .value = std::nullopt};
   const std::int32_t value_bytes = reader.Int4();
-  if (value_bytes >= 0) pair.value = reader.Bytes(static_cast<std::size_t>(value_bytes));
-  return reader.good() ? std::optional(pair) : std::nullopt;
+  if (value_bytes >= 0) pair.value = reader.Take(static_cast<std::size_t>(value_bytes));
+  return reader.ok() ? std::optional(pair) : std::nullopt;
 }
 
 /// PostgreSQL 15 reports the syntax errors of an hstore as internal errors.
@@ -138,12 +138,12 @@ std::string HstoreToText(Oid /*type*/, std::string_view hstore, const TextStyle&
 SqlResult<std::string> HstoreFromBinary(Oid /*type*/, std::string_view bytes,
                                         const TextStyle& /*style*/) {
   WireReader reader(bytes);
-  const std::uint64_t count = reader.Unsigned(kHstoreNumberBytes);
+  const std::uint64_t count = reader.BigEndian(kHstoreNumberBytes);
   if (count > kHstorePairsMax) return TooManyHstorePairs();
   HstorePairs pairs;
   while (pairs.size() < count) {
     const std::optional<HstorePair> pair = ReadHstorePair(reader);
-    if (!reader.good()) break;
+    if (!reader.ok()) break;
     if (!pair) return Refuse(state::kNullNotAllowed, "null value not allowed for hstore key");
     COT_TRY(CheckText(pair->key));
     COT_TRY(CheckText(pair->value.value_or("")));
@@ -155,10 +155,10 @@ SqlResult<std::string> HstoreFromBinary(Oid /*type*/, std::string_view bytes,
 
 bool IsValidHstore(Oid /*type*/, std::string_view hstore) {
   WireReader reader(hstore);
-  for (std::uint64_t left = reader.Unsigned(kHstoreNumberBytes); left > 0; --left) {
+  for (std::uint64_t left = reader.BigEndian(kHstoreNumberBytes); left > 0; --left) {
     if (!ReadHstorePair(reader)) return false;
   }
-  return reader.good() && reader.rest().empty();
+  return reader.ok() && reader.rest().empty();
 }
 
 // PostgreSQL orders by all strings joined, then by the number of pairs, and then by where each
@@ -180,15 +180,14 @@ std::string HstoreSortKey(Oid /*type*/, std::string_view hstore) {
 
 std::optional<std::string> HstoreOfSortKey(Oid /*type*/, std::string_view key) {
   WireReader reader(key);
-  const std::string_view strings = reader.String();
+  const std::string_view strings = reader.TakeUntilZero();
   HstorePairs pairs;
   std::uint64_t begin = 0;
-  for (std::uint64_t left = reader.Unsigned(kHstoreNumberBytes); left > 0; --left) {
-    const std::uint64_t middle = reader.Unsigned(kHstoreNumberBytes);
-    const std::uint64_t end = reader.Unsigned(kHstoreNumberBytes);
-    const bool is_null = reader.Unsigned(1) != 0;
-    if (!reader.good() || middle < begin || end < middle || end > strings.size())
-      return std::nullopt;
+  for (std::uint64_t left = reader.BigEndian(kHstoreNumberBytes); left > 0; --left) {
+    const std::uint64_t middle = reader.BigEndian(kHstoreNumberBytes);
+    const std::uint64_t end = reader.BigEndian(kHstoreNumberBytes);
+    const bool is_null = reader.BigEndian(1) != 0;
+    if (!reader.ok() || middle < begin || end < middle || end > strings.size()) return std::nullopt;
     pairs.push_back({.key = strings.substr(begin, middle - begin), .value = std::nullopt});
     if (!is_null) pairs.back().value = strings.substr(middle, end - middle);
     begin = end;
@@ -266,7 +265,7 @@ constinit const TypeMethods kHstoreMethods{
 
 HstorePairs PairsOfHstore(std::string_view hstore) {
   WireReader reader(hstore);
-  const std::uint64_t count = reader.Unsigned(kHstoreNumberBytes);
+  const std::uint64_t count = reader.BigEndian(kHstoreNumberBytes);
   HstorePairs pairs;
   pairs.reserve(std::min<std::size_t>(count, hstore.size()));
   while (pairs.size() < count) {

@@ -326,7 +326,7 @@ JsonpathFault JsonpathEvaluator::Subscript(JsonpathNode node, std::int64_t& out)
 
 JsonpathFault JsonpathEvaluator::Descendants(std::string_view levels, Item item, Items& out) {
   WireReader in(levels);
-  const std::uint64_t first = in.Unsigned(4), last = in.Unsigned(4);
+  const std::uint64_t first = in.BigEndian(4), last = in.BigEndian(4);
   const bool wants_leaves = first == kJsonpathLastLevel && last == kJsonpathLastLevel;
   if (first == 0) out.push_back(item);
   std::vector<JsonWalk> open;

@@ -247,7 +247,7 @@ void JsonpathPrinter::PrintAccessor(JsonpathNode node) {
 
 void JsonpathPrinter::PrintLevels(std::string_view levels) {
   WireReader in(levels);
-  const std::uint64_t first = in.Unsigned(4), last = in.Unsigned(4);
+  const std::uint64_t first = in.BigEndian(4), last = in.BigEndian(4);
   const auto text = [](std::uint64_t level) {
     return level == kJsonpathLastLevel ? std::string("last") : fmt::format_int(level).str();
   };

@@ -35,9 +35,9 @@ std::string InetToText(Oid type, std::string_view packed, const TextStyle& /*sty
 
 SqlResult<std::string> InetFromBinary(Oid type, std::string_view bytes, const TextStyle&) {
   WireReader in(bytes);
-  std::string packed(in.Bytes(2));
-  in.Bytes(1);  // whether it is a cidr, which the type tells
-  packed += in.Bytes(in.Unsigned(1));
+  std::string packed(in.Take(2));
+  in.Take(1);  // whether it is a cidr, which the type tells
+  packed += in.Take(in.BigEndian(1));
   if (auto read = in.Finish(); !read) return std::unexpected(std::move(read.error()));
   const bool valid = IsPackedInet(type, packed);
   const Inet value = valid ? UnpackInet(packed) : Inet();

@@ -57,7 +57,7 @@ std::optional<std::string> RangesOfSortKey(Oid type, std::string_view key) {
     set.kind = BuiltInRangeKind(known->subtype);
   } else {
     WireReader in(key);
-    set.kind.subtype = static_cast<Oid>(in.Unsigned(4));
+    set.kind.subtype = static_cast<Oid>(in.BigEndian(4));
     key = in.rest();
     const Oid held = RepresentationOf(set.kind.subtype);
     if (IsRange(held) || IsMultirange(held)) return std::nullopt;

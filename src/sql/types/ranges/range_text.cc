@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "base/status.h"
+#include "base/user_text.h"
 #include "sql/types/enums.h"
 #include "sql/types/ranges/range_set.h"
 #include "sql/types/ranges/range_types.h"
@@ -80,10 +81,7 @@ class RangeLiteral {
 
   bool TakeEmpty() {
     constexpr std::string_view kWord = "empty";
-    const auto is_same = [](char given, char wanted) {
-      return given == wanted || given == wanted - ('a' - 'A');
-    };
-    return std::ranges::equal(in_.rest().substr(0, kWord.size()), kWord, is_same) &&
+    return user_text::EqualsIgnoringCase(in_.rest().substr(0, kWord.size()), kWord) &&
            !in_.TakeBytes(kWord.size()).empty();
   }
 
@@ -155,15 +153,15 @@ void AppendBoundText(Oid subtype, const RangeBound& bound, const TextStyle& styl
 
 SqlStatus ReadWireRange(std::string_view bytes, const TextStyle& style, RangeInput* input) {
   WireReader in(bytes);
-  const std::uint64_t flags = in.Unsigned(1);
+  const std::uint64_t flags = in.BigEndian(1);
   if ((flags & kWireEmpty) != 0) return in.Finish();
   Range range;
   range.lower.inclusive = (flags & kWireLowerInclusive) != 0;
   range.upper.inclusive = (flags & kWireUpperInclusive) != 0;
   for (RangeBound* const bound : {&range.lower, &range.upper}) {
     if ((flags & (bound->lower ? kWireLowerInfinite : kWireUpperInfinite)) != 0) continue;
-    const std::string_view value = in.Bytes(in.Unsigned(4));
-    if (!in.good()) break;
+    const std::string_view value = in.Take(in.BigEndian(4));
+    if (!in.ok()) break;
     COT_ASSIGN(bound->value, FromBinary(input->subtype(), -1, value, style));
   }
   COT_TRY(in.Finish());
@@ -217,9 +215,9 @@ SqlResult<std::string> RangesFromBinary(Oid type, std::string_view bytes, const 
     return input.Finish();
   }
   WireReader in(bytes);
-  for (std::uint64_t count = in.Unsigned(4); count > 0; --count) {
-    const std::string_view range = in.Bytes(in.Unsigned(4));
-    if (!in.good()) break;
+  for (std::uint64_t count = in.BigEndian(4); count > 0; --count) {
+    const std::string_view range = in.Take(in.BigEndian(4));
+    if (!in.ok()) break;
     COT_TRY(ReadWireRange(range, style, &input));
   }
   COT_TRY(in.Finish());

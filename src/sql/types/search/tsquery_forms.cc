@@ -70,19 +70,19 @@ SqlResult<std::string> QueryOfBinary(Oid, std::string_view bytes, const TextStyl
     return Refuse(state::kBadBinary, fmt::format("invalid tsquery: {}", why));
   };
   WireReader in(bytes);
-  const std::uint64_t size = in.Unsigned(4);
+  const std::uint64_t size = in.BigEndian(4);
   if (size > kQueryNodesMax) return invalid("too many nodes");
   std::vector<ListedNode> nodes;
   while (nodes.size() < size) {
-    const std::uint64_t tag = in.Unsigned(1), detail = in.Unsigned(1);
-    if (!in.good()) break;
+    const std::uint64_t tag = in.BigEndian(1), detail = in.BigEndian(1);
+    if (!in.ok()) break;
     ListedNode& node = nodes.emplace_back();
     if (tag == kLexemeTag && detail <= LexemeFilter::kWeights) {
-      node.filter.bits = detail | (in.Unsigned(1) != 0 ? LexemeFilter::kPrefix : 0U);
-      node.text = in.String();
+      node.filter.bits = detail | (in.BigEndian(1) != 0 ? LexemeFilter::kPrefix : 0U);
+      node.text = in.TakeUntilZero();
     } else if (tag == kOperatorTag && detail != 0) {
       node.kind = static_cast<NodeKind>(detail);
-      if (node.kind == NodeKind::kPhrase) node.distance = static_cast<int>(in.Unsigned(2));
+      if (node.kind == NodeKind::kPhrase) node.distance = static_cast<int>(in.BigEndian(2));
     } else {
       return invalid("unrecognized node");
     }
@@ -136,24 +136,24 @@ std::string SortKeyOfQuery(Oid, std::string_view value) {
 
 std::optional<std::string> QueryOfSortKey(Oid, std::string_view key) {
   WireReader in(key);
-  const std::uint64_t size = in.Unsigned(4);
+  const std::uint64_t size = in.BigEndian(4);
   in.Int4();
   if (size > kQueryNodesMax) return std::nullopt;
   std::vector<ListedNode> nodes;
   std::vector<std::pair<std::size_t, int>> open;  // operators, and how many operands they lack
-  while (nodes.size() < size && in.good()) {
-    const auto kind = static_cast<NodeKind>(~in.Unsigned(1) & 0xffU);
+  while (nodes.size() < size && in.ok()) {
+    const auto kind = static_cast<NodeKind>(~in.BigEndian(1) & 0xffU);
     nodes.push_back({.kind = kind});
     if (kind != NodeKind::kLexeme) {
       open.emplace_back(nodes.size() - 1, kind == NodeKind::kNot ? 1 : 2);
       continue;
     }
     in.Int4();
-    nodes.back().text = in.String();
+    nodes.back().text = in.TakeUntilZero();
     for (; !open.empty() && --open.back().second == 0; open.pop_back()) {
       ListedNode& closed = nodes[open.back().first];
       if (closed.kind == NodeKind::kPhrase)
-        closed.distance = static_cast<std::uint16_t>(~in.Unsigned(2));
+        closed.distance = static_cast<std::uint16_t>(~in.BigEndian(2));
     }
   }
   SqlResult<std::string> value = QueryOfListedNodes(nodes);

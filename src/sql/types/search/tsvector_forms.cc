@@ -72,18 +72,18 @@ SqlResult<std::string> VectorOfBinary(Oid, std::string_view bytes, const TextSty
   TsvectorBuilder out;
   const std::int32_t size = in.Int4();
   if (size < 0) return invalid("negative size");
-  for (std::int32_t i = 0; i < size && in.good(); ++i) {
-    const std::string_view lexeme = in.String();
-    const std::uint64_t count = in.Unsigned(2);
-    if (!in.good()) break;
+  for (std::int32_t i = 0; i < size && in.ok(); ++i) {
+    const std::string_view lexeme = in.TakeUntilZero();
+    const std::uint64_t count = in.BigEndian(2);
+    if (!in.ok()) break;
     COT_TRY(CheckText(lexeme));
     if (lexeme.empty()) return invalid("empty lexeme");
     if (count > kPositionsPerLexemeMax) return invalid("too many positions");
     COT_TRY(out.Add(lexeme));
     Position before;
     for (std::uint64_t j = 0; j < count; ++j) {
-      const Position position{static_cast<std::uint16_t>(in.Unsigned(2))};
-      if (!in.good()) break;
+      const Position position{static_cast<std::uint16_t>(in.BigEndian(2))};
+      if (!in.ok()) break;
       if (position.number() <= before.number()) return invalid("positions are out of order");
       COT_TRY(out.AddPosition(before = position));
     }
@@ -127,13 +127,13 @@ std::string SortKeyOfVector(Oid, std::string_view value) {
 std::optional<std::string> VectorOfSortKey(Oid, std::string_view key) {
   WireReader in(key);
   TsvectorBuilder out;
-  const auto inverted = [&] { return static_cast<std::uint16_t>(~in.Unsigned(2)); };
+  const auto inverted = [&] { return static_cast<std::uint16_t>(~in.BigEndian(2)); };
   in.Int4();
-  for (std::uint64_t left = in.Unsigned(4); left > 0 && in.good(); --left) {
-    in.Bytes(1);
-    const std::string_view lexeme = in.String();
+  for (std::uint64_t left = in.BigEndian(4); left > 0 && in.ok(); --left) {
+    in.Take(1);
+    const std::string_view lexeme = in.TakeUntilZero();
     if (lexeme.empty() || !IsText(lexeme) || !out.Add(lexeme)) return std::nullopt;
-    for (unsigned count = inverted(); count > 0 && in.good(); --count) {
+    for (unsigned count = inverted(); count > 0 && in.ok(); --count) {
       if (!out.AddPosition({std::rotr(inverted(), 2)})) return std::nullopt;
     }
   }

@@ -145,7 +145,7 @@ SqlResult<std::string> SparsevecFromBinary(WireReader& reader) {
   const std::int32_t dimensions = reader.Int4();
   const std::int32_t count = reader.Int4();
   const std::int32_t unused = reader.Int4();
-  if (!reader.good()) COT_TRY(reader.Finish());
+  if (!reader.ok()) COT_TRY(reader.Finish());
   COT_TRY(CheckDimensions(kSparsevec, dimensions));
   if (count < 0) return Refuse("22000", "sparsevec cannot have negative number of elements");
   if (count > kVectorDimensionsMax)
@@ -177,19 +177,19 @@ SqlResult<std::string> PgvectorFromBinary(Oid type, std::string_view bytes,
                                           const TextStyle& /*style*/) {
   WireReader reader(bytes);
   if (type == kSparsevec) return SparsevecFromBinary(reader);
-  const auto dimensions = static_cast<std::int16_t>(reader.Unsigned(2));
-  const auto unused = static_cast<std::int16_t>(reader.Unsigned(2));
-  if (!reader.good()) COT_TRY(reader.Finish());
+  const auto dimensions = static_cast<std::int16_t>(reader.BigEndian(2));
+  const auto unused = static_cast<std::int16_t>(reader.BigEndian(2));
+  if (!reader.ok()) COT_TRY(reader.Finish());
   COT_TRY(CheckDimensions(type, dimensions));
   if (unused != 0) return UnusedIsNotZero(unused);
   const std::size_t width = type == type_oid::kVector ? sizeof(float) : sizeof(std::uint16_t);
-  const std::string_view elements = reader.Bytes(static_cast<std::size_t>(dimensions) * width);
+  const std::string_view elements = reader.Take(static_cast<std::size_t>(dimensions) * width);
   COT_TRY(reader.Finish());
   std::string out = SwapElementBytes(type, elements);
   for (std::size_t i = 0; i < out.size(); i += width) {
     if (width == sizeof(float)) {
       COT_TRY(CheckVectorElement(type, std::bit_cast<float>(LoadFixed32(&out[i]))));
-    } else if (const std::uint64_t half = WireReader(elements.substr(i)).Unsigned(2);
+    } else if (const std::uint64_t half = WireReader(elements.substr(i)).BigEndian(2);
                (half & 0x7c00U) == 0x7c00) {
       COT_TRY(CheckVectorElement(type, (half & 0x3ffU) == 0 ? INFINITY : NAN));
     }
@@ -229,7 +229,7 @@ void AppendOrderedFloat(float value, std::string& out) {
 }
 
 float TakeOrderedFloat(WireReader& reader) {
-  const auto bits = static_cast<std::uint32_t>(reader.Unsigned(4));
+  const auto bits = static_cast<std::uint32_t>(reader.BigEndian(4));
   return std::bit_cast<float>((bits & kFloatSign) != 0 ? bits ^ kFloatSign : ~bits);
 }
 
@@ -258,20 +258,20 @@ std::optional<std::string> PgvectorOfSortKey(Oid type, std::string_view key) {
   WireReader reader(key);
   std::vector<float> dense;
   std::vector<SparseElement> sparse;
-  while (reader.good() && !reader.rest().empty()) {
+  while (reader.ok() && !reader.rest().empty()) {
     if (type != kSparsevec) {
       dense.push_back(TakeOrderedFloat(reader));
       continue;
     }
-    const std::uint64_t mark = reader.Unsigned(1);
+    const std::uint64_t mark = reader.BigEndian(1);
     if (mark == kEndMark) break;
-    const auto index = static_cast<std::uint32_t>(reader.Unsigned(4));
+    const auto index = static_cast<std::uint32_t>(reader.BigEndian(4));
     sparse.push_back({.index = static_cast<std::int32_t>(mark == kNegativeMark ? index : ~index),
                       .value = TakeOrderedFloat(reader)});
   }
   SqlResult<std::string> value =
       type == kSparsevec ? SparseVectorOf(reader.Int4(), sparse) : VectorOfElements(type, dense);
-  if (!value || !reader.complete()) return std::nullopt;
+  if (!value || !reader.Finished()) return std::nullopt;
   return std::move(*value);
 }
 

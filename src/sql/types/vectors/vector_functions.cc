@@ -228,8 +228,8 @@ COT_EXTENSION_FUNCTION(BitDistance) {
   double common = 0;
   while (!x.rest().empty()) {
     const std::size_t bytes = std::min(x.rest().size(), sizeof(std::uint64_t));
-    const std::uint64_t left = x.Unsigned(bytes);
-    const std::uint64_t right = y.Unsigned(bytes);
+    const std::uint64_t left = x.BigEndian(bytes);
+    const std::uint64_t right = y.BigEndian(bytes);
     different += std::popcount(left ^ right);
     common += std::popcount(left & right);
   }
