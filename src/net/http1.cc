@@ -3,9 +3,10 @@
 #include <fmt/format.h>
 
 #include <algorithm>
-#include <charconv>
 
 #include "base/assert.h"
+#include "base/text.h"
+#include "base/user_text.h"
 
 namespace coterie::net {
 namespace {
@@ -29,32 +30,13 @@ bool IsFieldValue(std::string_view text) {
   });
 }
 
-std::string Lower(std::string_view text) {
-  std::string out(text);
-  for (char& c : out) {
-    if (c >= 'A' && c <= 'Z') c = static_cast<char>(c - 'A' + 'a');
-  }
-  return out;
-}
-
-std::string_view Trim(std::string_view text) {
-  while (!text.empty() && (text.front() == ' ' || text.front() == '\t')) text.remove_prefix(1);
-  while (!text.empty() && (text.back() == ' ' || text.back() == '\t')) text.remove_suffix(1);
-  return text;
-}
-
-std::optional<std::uint64_t> ParseNumber(std::string_view text, int base) {
-  std::uint64_t value = 0;
-  const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), value, base);
-  if (text.empty() || error != std::errc{} || end != text.data() + text.size()) return std::nullopt;
-  return value;
-}
+std::string_view Trim(std::string_view text) { return user_text::Trimmed(text, " \t"); }
 
 /// True if the comma-separated list has `item`, whatever the case.
 bool ListHas(std::string_view list, std::string_view item) {
   while (!list.empty()) {
     const std::size_t comma = list.find(',');
-    if (Lower(Trim(list.substr(0, comma))) == item) return true;
+    if (user_text::Lowercase(Trim(list.substr(0, comma))) == item) return true;
     if (comma == std::string_view::npos) break;
     list.remove_prefix(comma + 1);
   }
@@ -215,7 +197,7 @@ Http1Parser::Step Http1Parser::ParseRequestLine(std::string_view line) {
 Http1Parser::Step Http1Parser::ParseStatusLine(std::string_view line) {
   if (line.size() < 12 || line[8] != ' ') return std::unexpected(400);
   const std::expected<int, int> version = ParseVersion(line.substr(0, 8));
-  const std::optional<std::uint64_t> status = ParseNumber(line.substr(9, 3), 10);
+  const std::optional<std::uint64_t> status = text::ParseUnsigned(line.substr(9, 3));
   if (!version || !status || *status < 100) return std::unexpected(400);
   message_.status = static_cast<int>(*status);
   minor_version_ = *version;
@@ -235,7 +217,7 @@ Http1Parser::Step Http1Parser::ParseHeaderLine() {
   const std::string_view name = line.substr(0, colon);
   const std::string_view value = Trim(line.substr(colon + 1));
   if (!IsToken(name) || !IsFieldValue(value)) return std::unexpected(400);
-  message_.headers.emplace_back(Lower(name), value);
+  message_.headers.emplace_back(user_text::Lowercase(name), value);
   return true;
 }
 
@@ -247,17 +229,17 @@ Http1Parser::Step Http1Parser::EndHead() {
   message_.minor_version = minor_version_;
   for (const auto& [name, value] : message_.headers) {
     if (name == "content-length") {
-      const std::optional<std::uint64_t> number = ParseNumber(value, 10);
+      const std::optional<std::uint64_t> number = text::ParseUnsigned(value);
       if (!number || (length && *length != *number)) return std::unexpected(400);
       length = number;
     } else if (name == "transfer-encoding") {
-      if (chunked || Lower(value) != "chunked") return std::unexpected(501);
+      if (chunked || user_text::Lowercase(value) != "chunked") return std::unexpected(501);
       chunked = true;
     } else if (name == "connection") {
       if (ListHas(value, "close")) message_.keep_alive = false;
       if (minor_version_ == 0 && ListHas(value, "keep-alive")) message_.keep_alive = true;
     } else if (name == "expect") {
-      continue_wanted_ = Lower(value) == "100-continue" && minor_version_ >= 1;
+      continue_wanted_ = user_text::Lowercase(value) == "100-continue" && minor_version_ >= 1;
     } else if (name == "host") {
       ++hosts;
     }
@@ -313,7 +295,7 @@ Http1Parser::Step Http1Parser::ParseChunkSize() {
   const Step got = TakeLine(line, kChunkLineBytesMax, 400);
   if (!got || !*got) return got;
   const std::string_view digits = Trim(line.substr(0, line.find(';')));
-  const std::optional<std::uint64_t> size = ParseNumber(digits, 16);
+  const std::optional<std::uint64_t> size = text::ParseUnsigned(digits, 16);
   if (!size) return std::unexpected(400);
   COT_ASSERT(message_.body.size() <= body_bytes_max_);
   if (*size > body_bytes_max_ - message_.body.size()) return std::unexpected(413);
@@ -433,13 +415,13 @@ std::string EncodeHttp1EventsHead(std::string_view content_type, bool chunked, b
                      keep_alive ? "" : "connection: close\r\n");
 }
 
-std::string EncodeHttp1Request(const HttpRequest& request, std::string_view host) {
+std::string EncodeHttp1Request(const HttpRequest& request, std::string_view host, bool keep_alive) {
   for (const auto& [name, value] : request.headers) {
     if (name == "host") host = value;
   }
-  std::string out =
-      fmt::format("{} {}{}{} HTTP/1.1\r\nhost: {}\r\nconnection: close\r\n", request.method,
-                  request.path, request.query.empty() ? "" : "?", request.query, host);
+  std::string out = fmt::format("{} {}{}{} HTTP/1.1\r\nhost: {}\r\n", request.method, request.path,
+                                request.query.empty() ? "" : "?", request.query, host);
+  if (!keep_alive) out += "connection: close\r\n";
   for (const auto& [name, value] : request.headers) {
     if (name == "host") continue;
     fmt::format_to(std::back_inserter(out), "{}: {}\r\n", name, value);

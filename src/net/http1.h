@@ -113,7 +113,7 @@ std::string EncodeHttp1Response(const HttpResponse& response, bool keep_alive, b
 /// The head of an answer without a length: with `chunked` its body is chunks, else it lasts as long
 /// as the connection.
 std::string EncodeHttp1EventsHead(std::string_view content_type, bool chunked, bool keep_alive);
-std::string EncodeHttp1Request(const HttpRequest& request, std::string_view host);
+std::string EncodeHttp1Request(const HttpRequest& request, std::string_view host, bool keep_alive);
 /// "Not Found"; "" for numbers without a name.
 std::string_view ReasonOf(int status);
 

@@ -30,11 +30,11 @@ std::string NameIn(const std::string& host) {
   return host.substr(0, host.find(':'));
 }
 
-runtime::Task<Result<HttpAnswer>> Exchange(std::unique_ptr<runtime::Stream> stream,
-                                           HttpRequest request, std::string host,
-                                           std::size_t answer_bytes_max) {
+runtime::Task<Result<HttpAnswer>> Exchange(runtime::Stream* stream, HttpRequest request,
+                                           std::string host, std::size_t answer_bytes_max,
+                                           bool keep_alive) {
   const bool head = request.method == "HEAD";
-  Status written = co_await stream->Write(EncodeHttp1Request(request, host));
+  Status written = co_await stream->Write(EncodeHttp1Request(request, host, keep_alive));
   if (!written) co_return std::unexpected(std::move(written.error()));
   Http1Parser parser(Http1Parser::Role::kClient, kAnswerHeaderBytesMax, answer_bytes_max);
   if (head) parser.ExpectNoBody();
@@ -56,7 +56,8 @@ runtime::Task<Result<HttpAnswer>> Exchange(std::unique_ptr<runtime::Stream> stre
     std::expected<std::optional<Http1Message>, int> next = parser.Next();
     if (!next) co_return FailUnknown(ErrorCode::kMalformed, "not an HTTP/1.1 answer");
     if (*next) {
-      co_return HttpAnswer{(**next).status, std::move((**next).headers), std::move((**next).body)};
+      co_return HttpAnswer{(**next).status, std::move((**next).headers), std::move((**next).body),
+                           (**next).keep_alive};
     }
     if (*count == 0)
       co_return FailUnknown(ErrorCode::kMalformed, "the connection ended within the answer");
@@ -104,11 +105,20 @@ runtime::Task<Result<HttpAnswer>> ExchangeHttp(runtime::World& world,
                                                std::unique_ptr<runtime::Stream> stream,
                                                HttpRequest request, Instant deadline,
                                                std::size_t answer_bytes_max, std::string host) {
-  std::optional<Result<HttpAnswer>> answer = co_await runtime::WithDeadline(
-      world.executor(),
-      Exchange(std::move(stream), std::move(request), std::move(host), answer_bytes_max), deadline);
+  std::optional<Result<HttpAnswer>> answer =
+      co_await runtime::WithDeadline(world.executor(),
+                                     Exchange(stream.get(), std::move(request), std::move(host),
+                                              answer_bytes_max, /*keep_alive=*/false),
+                                     deadline);
   if (!answer) co_return FailUnknown(ErrorCode::kTimedOut, "no answer before the deadline");
   co_return std::move(*answer);
+}
+
+runtime::Task<Result<HttpAnswer>> ExchangeKeepAlive(runtime::Stream* stream, HttpRequest request,
+                                                    std::size_t answer_bytes_max,
+                                                    std::string host) {
+  return Exchange(stream, std::move(request), std::move(host), answer_bytes_max,
+                  /*keep_alive=*/true);
 }
 
 runtime::Task<Result<HttpAnswer>> ExchangeGrpc(runtime::World& world,

@@ -2,10 +2,9 @@
 
 #include <fmt/format.h>
 
-#include <array>
 #include <utility>
 
-#include "net/http1.h"
+#include "net/http_call.h"
 #include "runtime/scope.h"
 #include "runtime/sync.h"
 #include "security/base64.h"
@@ -16,7 +15,6 @@ namespace {
 using runtime::Task;
 
 constexpr Duration kConnectTimeout = 3s;
-constexpr std::size_t kHeaderBytesMax = 16u << 10;
 constexpr std::size_t kBodyBytesMax = 4u << 20;
 
 /// What the clients share. Outlives their frames.
@@ -37,24 +35,6 @@ std::string AnswerIn(std::string_view json) {
   if (!json.starts_with(kBegin)) return "";
   json.remove_prefix(kBegin.size());
   return security::FromBase64(json.substr(0, json.find('"'))).value_or("");
-}
-
-/// One request on a connection that stays.
-Task<Result<net::Http1Message>> Post(runtime::Stream* stream, std::string path, std::string body) {
-  std::string text = fmt::format("POST {} HTTP/1.1\r\nhost: node\r\ncontent-length: {}\r\n\r\n",
-                                 path, body.size());
-  COT_CO_TRY(co_await stream->Write(text + body));
-  net::Http1Parser parser(net::Http1Parser::Role::kClient, kHeaderBytesMax, kBodyBytesMax);
-  std::array<char, 8192> buffer;
-  for (;;) {
-    COT_CO_ASSIGN(const std::size_t count, co_await stream->Read(std::span<char>(buffer)));
-    if (count == 0)
-      co_return FailUnknown(ErrorCode::kConnectionClosed, "The node closed the connection.");
-    parser.Feed({buffer.data(), count});
-    auto next = parser.Next();
-    if (!next) co_return FailUnknown(ErrorCode::kMalformed, "The response is not HTTP/1.1.");
-    if (*next) co_return std::move(**next);
-  }
 }
 
 void Count(Load& load, Instant started, const std::string& problem) {
@@ -91,7 +71,9 @@ Task<void> Write(Load* load, std::size_t client, std::unique_ptr<runtime::Stream
     due += interval;
     const WallInterval date = load->world->WallNow();
     number = std::max(number + 1, static_cast<std::uint64_t>(date.latest_ns / 1000));
-    const auto answer = co_await Post(stream.get(), path, asker.Sign(request, number));
+    net::HttpRequest post{.method = "POST", .path = path, .body = asker.Sign(request, number)};
+    const auto answer =
+        co_await net::ExchangeKeepAlive(stream.get(), std::move(post), kBodyBytesMax, "node");
     std::string problem;
     if (!answer) {
       problem = Describe(answer.error());

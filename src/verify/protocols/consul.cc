@@ -2,16 +2,16 @@
 
 #include <fmt/format.h>
 #include <algorithm>
-#include <array>
 #include <map>
 #include <optional>
 #include <set>
 #include <type_traits>
 #include <utility>
 #include "mesh/keys.h"
-#include "net/http1.h"
+#include "net/http_call.h"
 #include "runtime/sync.h"
 #include "security/base64.h"
+#include "verify/protocols/admin_http.h"
 #include "verify/protocols/scratch_keys.h"
 #include "verify/workloads/leases.h"
 #include "verify/workloads/levels.h"
@@ -38,7 +38,7 @@ struct ConsulResponse {
   std::int64_t index = 0;
 };
 
-std::unexpected<Error> ConsulFailure(const net::Http1Message& answer) {
+std::unexpected<Error> ConsulFailure(const net::HttpAnswer& answer) {
   const std::string text = fmt::format("status {}: {}", answer.status, answer.body.substr(0, 300));
   if (answer.status == 403) return Fail(ErrorCode::kPermissionDenied, text);
   if (answer.body.contains("invalid session")) return Fail(ErrorCode::kLeaseNotFound, text);
@@ -69,14 +69,20 @@ class ConsulClient {
       COT_CO_ASSIGN(stream_, co_await security::Connect(world, address, kRequestTimeout,
                                                         target_.credentials, "\x08http/1.1"));
     }
-    std::string request = fmt::format(
-        "{} /v1/{}{}{} HTTP/1.1\r\nhost: {}\r\n{}content-length: {}\r\n\r\n{}", method, path,
-        query.empty() ? "" : "?", query, ToText(address), LoginHeader(), body.size(), body);
-    auto exchanged = co_await runtime::WithDeadline(world->executor(), Exchange(std::move(request)),
-                                                    world->Now() + wait + kRequestTimeout);
+    net::HttpRequest request{.method = std::move(method),
+                             .path = "/v1/" + path,
+                             .query = std::move(query),
+                             .headers = LoginHeaders(),
+                             .body = std::move(body)};
+    auto exchanged = co_await runtime::WithDeadline(
+        world->executor(),
+        net::ExchangeKeepAlive(stream_.get(), std::move(request), kConsulResponseBytesMax,
+                               ToText(address)),
+        world->Now() + wait + kRequestTimeout);
     if (!exchanged || !*exchanged || !(*exchanged)->keep_alive) stream_.reset();
     if (!exchanged) co_return FailUnknown(ErrorCode::kTimedOut, "there was no response in time");
-    COT_CO_ASSIGN(const net::Http1Message answer, std::move(*exchanged));
+    if (!*exchanged) co_return FailUnknown(exchanged->error().code, exchanged->error().message);
+    const net::HttpAnswer& answer = **exchanged;
     ConsulResponse response;
     for (const auto& [name, value] : answer.headers) {
       if (name == "x-consul-index") response.index = StoredNumber(value);
@@ -117,30 +123,12 @@ class ConsulClient {
   std::string PathOf(std::string_view key) const { return "kv/" + ScratchKey(target_, key); }
 
  private:
-  Task<Result<net::Http1Message>> Exchange(std::string request) {
-    const Status sent = co_await stream_->Write(std::move(request));
-    if (!sent) co_return FailUnknown(sent.error().code, "the connection was closed");
-    net::Http1Parser parser(net::Http1Parser::Role::kClient, kConsulResponseBytesMax,
-                            kConsulResponseBytesMax);
-    for (std::array<char, 8192> buffer{};;) {
-      const Result<std::size_t> count = co_await stream_->Read(buffer);
-      if (!count) co_return FailUnknown(count.error().code, count.error().message);
-      parser.Feed({buffer.data(), *count});
-      if (*count == 0) parser.End();
-      auto next = parser.Next();
-      if (!next) co_return FailUnknown(ErrorCode::kMalformed, "the response is not HTTP");
-      if (*next) co_return std::move(**next);
-      if (*count == 0)
-        co_return FailUnknown(ErrorCode::kConnectionClosed, "the connection was closed");
-    }
-  }
-
   /// Consul has no users, so the password is taken as its ACL token.
-  std::string LoginHeader() const {
+  net::Headers LoginHeaders() const {
     const auto& [user, password] = target_.login;
-    if (user.empty()) return "";
-    if (!target_.keyspace) return fmt::format("x-consul-token: {}\r\n", password);
-    return fmt::format("authorization: Basic {}\r\n", security::ToBase64(user + ':' + password));
+    if (user.empty()) return {};
+    if (!target_.keyspace) return {{"x-consul-token", password}};
+    return {{"authorization", BasicLogin(target_)}};
   }
 
   const Target& target_;
@@ -353,10 +341,8 @@ class ConsulDriver final : public Driver {
       : shared_{target, behavior} {}
 
   Task<Status> SetUp() override {
-    for (std::size_t endpoint = 0; endpoint < shared_.target.endpoints.size(); ++endpoint) {
-      const Status served = co_await Probe(endpoint);
-      if (!served) co_return NotServing(shared_.target, endpoint, served.error());
-    }
+    const auto probe = [this](std::size_t endpoint) { return Probe(endpoint); };
+    COT_CO_TRY(co_await ProbeEndpoints(&shared_.target, probe));
     ready_ = true;
     co_return Ok();
   }

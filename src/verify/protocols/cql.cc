@@ -7,6 +7,7 @@
 #include "cql/schema/schema.h"
 #include "keyspace/tables.h"
 #include "verify/protocols/cql_client.h"
+#include "verify/protocols/scratch_keys.h"
 #include "verify/workloads/levels.h"
 #include "verify/workloads/registers.h"
 #include "verify/workloads/sets.h"
@@ -180,16 +181,7 @@ class CqlDriver final : public Driver {
         table_(keyspace_ + "." + target.scratch) {}
 
   Task<Status> SetUp() override {
-    for (std::size_t endpoint = 0; endpoint < target_.endpoints.size(); ++endpoint) {
-      Status served = co_await Prepare(endpoint);
-      if (served) continue;
-      const ErrorCode code = served.error().code;
-      const bool lasts = code == ErrorCode::kPermissionDenied || code == ErrorCode::kUnimplemented;
-      co_return Fail(lasts ? code : ErrorCode::kConnectFailed,
-                     fmt::format("{} does not serve requests: {}",
-                                 ToText(target_.endpoints[endpoint]), served.error().message));
-    }
-    co_return Ok();
+    return ProbeEndpoints(&target_, [this](std::size_t endpoint) { return Prepare(endpoint); });
   }
 
   Task<Result<std::unique_ptr<Connection>>> Connect(std::size_t endpoint,

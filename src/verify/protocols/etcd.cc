@@ -319,10 +319,8 @@ class EtcdDriver final : public Driver {
   explicit EtcdDriver(const Target& target) : shared_{target} {}
 
   Task<Status> SetUp() override {
-    for (std::size_t endpoint = 0; endpoint < shared_.target.endpoints.size(); ++endpoint) {
-      const Status served = co_await DeleteKeys(endpoint);
-      if (!served) co_return NotServing(shared_.target, endpoint, served.error());
-    }
+    const auto probe = [this](std::size_t endpoint) { return DeleteKeys(endpoint); };
+    COT_CO_TRY(co_await ProbeEndpoints(&shared_.target, probe));
     ready_ = true;
     co_return Ok();
   }

@@ -139,16 +139,7 @@ class RedisTypeDriver final : public Driver {
   RedisTypeDriver(const Target& target, RedisType type) : target_(target), type_(type) {}
 
   Task<Status> SetUp() override {
-    for (std::size_t endpoint = 0; endpoint < target_.endpoints.size(); ++endpoint) {
-      const Status served = co_await Probe(endpoint);
-      if (served) continue;
-      const ErrorCode code = served.error().code;
-      const bool lasts = code == ErrorCode::kPermissionDenied || code == ErrorCode::kUnimplemented;
-      co_return Fail(lasts ? code : ErrorCode::kConnectFailed,
-                     fmt::format("{} does not serve requests: {}",
-                                 ToText(target_.endpoints[endpoint]), served.error().message));
-    }
-    co_return Ok();
+    return ProbeEndpoints(&target_, [this](std::size_t endpoint) { return Probe(endpoint); });
   }
 
   Task<Result<std::unique_ptr<Connection>>> Connect(std::size_t endpoint,
@@ -157,16 +148,7 @@ class RedisTypeDriver final : public Driver {
     co_return std::make_unique<RedisTypeConnection>(target_, type_, std::move(client), written_);
   }
 
-  Task<Status> TearDown() override {
-    if (written_.empty()) co_return Ok();
-    COT_CO_ASSIGN(const auto client, co_await RedisClient::Connect(&target_, 0));
-    while (!written_.empty()) {
-      const RedisCommand remove{"DEL", *written_.begin()};
-      COT_CO_TRY(co_await client->Call(remove));
-      written_.erase(written_.begin());
-    }
-    co_return Ok();
-  }
+  Task<Status> TearDown() override { return DeleteRedisKeys(&target_, &written_); }
 
  private:
   /// The first endpoint must take a write, and all must serve a read.

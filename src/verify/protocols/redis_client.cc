@@ -129,4 +129,14 @@ Task<Result<RedisReply>> RedisClient::ReadReply(int depth) {
   co_return array;
 }
 
+Task<Status> DeleteRedisKeys(const Target* target, std::set<std::string>* keys) {
+  if (keys->empty()) co_return Ok();
+  COT_CO_ASSIGN(const auto client, co_await RedisClient::Connect(target, 0));
+  for (; !keys->empty(); keys->erase(keys->begin())) {
+    const RedisCommand remove{"DEL", *keys->begin()};
+    COT_CO_TRY(co_await client->Call(remove));
+  }
+  co_return Ok();
+}
+
 }  // namespace coterie::verify

@@ -3,6 +3,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <memory>
+#include <set>
 #include <string>
 #include <string_view>
 #include <utility>
@@ -31,6 +32,9 @@ std::unexpected<Error> RedisFailure(const std::string& text);
 
 /// The name of a workload's key on the server. In a scratch keyspace it starts with `key`.
 std::string RedisKey(const Target& target, std::string_view key);
+
+/// Deletes the keys at the first endpoint, and takes each deleted one out of `keys`.
+Task<Status> DeleteRedisKeys(const Target* target, std::set<std::string>* keys);
 
 /// One connection to Redis or to Coterie's Redis listener. After an error other than an error
 /// reply, it must not be used again.

@@ -148,16 +148,7 @@ class MultiDriver final : public Driver {
     co_return std::make_unique<MultiConnection>(target_, std::move(client), written_);
   }
 
-  Task<Status> TearDown() override {
-    if (written_.empty()) co_return Ok();
-    COT_CO_ASSIGN(const auto client, co_await RedisClient::Connect(&target_, 0));
-    while (!written_.empty()) {
-      const RedisCommand remove{"DEL", *written_.begin()};
-      COT_CO_TRY(co_await client->Call(remove));
-      written_.erase(written_.begin());
-    }
-    co_return Ok();
-  }
+  Task<Status> TearDown() override { return DeleteRedisKeys(&target_, &written_); }
 
  private:
   const Target& target_;

@@ -10,6 +10,7 @@
 #include "security/aws_signature.h"
 #include "security/base64.h"
 #include "verify/protocols/s3_client.h"
+#include "verify/protocols/scratch_keys.h"
 #include "verify/workloads/levels.h"
 #include "verify/workloads/registers.h"
 #include "verify/workloads/sets.h"
@@ -148,16 +149,7 @@ class S3Driver final : public Driver {
       : target_(target), lists_(lists), owns_bucket_(target.keyspace || target.database.empty()) {}
 
   Task<Status> SetUp() override {
-    for (std::size_t endpoint = 0; endpoint < target_.endpoints.size(); ++endpoint) {
-      const Status served = co_await Prepare(endpoint);
-      if (served) continue;
-      const ErrorCode code = served.error().code;
-      const bool lasts = code == ErrorCode::kPermissionDenied || code == ErrorCode::kUnimplemented;
-      co_return Fail(lasts ? code : ErrorCode::kConnectFailed,
-                     fmt::format("{} does not serve requests: {}",
-                                 ToText(target_.endpoints[endpoint]), served.error().message));
-    }
-    co_return Ok();
+    return ProbeEndpoints(&target_, [this](std::size_t endpoint) { return Prepare(endpoint); });
   }
 
   Task<Result<std::unique_ptr<Connection>>> Connect(std::size_t endpoint,

@@ -9,10 +9,11 @@
 #include "check/trace.h"
 #include "verify/run/target.h"
 
-// Shared by the drivers of etcd and Consul, which work beside the users' own keys.
+// Steps that the drivers of several protocols share.
 namespace coterie::verify {
 
-/// The workload's key with this name. With an empty name, the prefix of all its keys.
+/// The workload's key with this name, for etcd and Consul, where it lies beside the users' own
+/// keys. With an empty name, the prefix of all its keys.
 inline std::string ScratchKey(const Target& target, std::string_view name) {
   return fmt::format("coterie-verify/{}/{}", target.scratch, name);
 }
@@ -24,13 +25,19 @@ inline std::int64_t StoredNumber(std::string_view text) {
                                            : static_cast<std::int64_t>(number);
 }
 
-/// The error of a SetUp whose request to the endpoint failed.
-inline std::unexpected<Error> NotServing(const Target& target, std::size_t endpoint,
-                                         const Error& error) {
-  const bool denied = error.code == ErrorCode::kPermissionDenied;
-  return Fail(denied ? error.code : ErrorCode::kConnectFailed,
-              fmt::format("{} does not serve requests: {}", ToText(target.endpoints[endpoint]),
-                          error.message));
+/// The core of a SetUp: awaits `probe(endpoint)` for each endpoint, and names the first that fails.
+template <class Probe>
+runtime::Task<Status> ProbeEndpoints(const Target* target, Probe probe) {
+  for (std::size_t endpoint = 0; endpoint < target->endpoints.size(); ++endpoint) {
+    const Status served = co_await probe(endpoint);
+    if (served) continue;
+    const ErrorCode code = served.error().code;
+    const bool lasts = code == ErrorCode::kPermissionDenied || code == ErrorCode::kUnimplemented;
+    co_return Fail(lasts ? code : ErrorCode::kConnectFailed,
+                   fmt::format("{} does not serve requests: {}",
+                               ToText(target->endpoints[endpoint]), served.error().message));
+  }
+  co_return Ok();
 }
 
 }  // namespace coterie::verify
