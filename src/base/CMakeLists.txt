@@ -7,6 +7,11 @@ foreach(name raw_hash_set hash city low_level_hash strings strings_internal int1
   find_library(ABSL_${name}_LIBRARY NAMES libabsl_${name}.a REQUIRED)
   list(APPEND absl_archives ${ABSL_${name}_LIBRARY})
 endforeach()
+# Debian 13's Abseil has moved this out of `strings`.
+find_library(ABSL_string_view_LIBRARY NAMES libabsl_string_view.a)
+if(ABSL_string_view_LIBRARY)
+  list(APPEND absl_archives ${ABSL_string_view_LIBRARY})
+endif()
 coterie_library(coterie_base
   SOURCES assert.cc base64.cc buffer.cc buffer_allocator.cc buffer_chain.cc conditions.cc expected.cc status.cc random.cc coding.cc json_quote.cc masked_json.cc metrics.cc
           text.cc utf8.cc
