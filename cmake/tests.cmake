@@ -3,7 +3,7 @@
 # Tests of the modules below these folders share one binary, so that their sources are compiled in common batches and linked once.
 # The first entry that matches a folder applies, and all other folders share `core_tests`.
 set(COTERIE_SHARED_TESTS
-    "door/redis=redis_tests" "door|sql|net=protocol_tests" "model=model_tests" "node|service=node_tests" "server=server_tests"
+    "door/redis=redis_tests" "door|sql|net=protocol_tests" "model=model_tests" "node|service=node_tests" "sim/server=server_tests"
     "sim=sim_tests" "runtime|security|storage=system_tests" "cli=cli_tests")
 
 # These search for planted mistakes in simulations of a minute or more, so they are not part of `make test`.

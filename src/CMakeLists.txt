@@ -12,7 +12,7 @@ set(COTERIE_ROOMS
     cql/types cql/parse cql/schema cql door/common door/etcd
     door/redis/wire door/redis/route door/redis/convergent door/redis door/postgres
     door/kafka/protocol door/kafka/groups door/kafka door/queues door/kurrent door/cql door/s3 door/webhdfs door/consul door/dns door/xds
-    client health door/admin server check backup import verify sim cli)
+    client health door/admin server check backup import verify sim sim/server cli)
 foreach(room ${COTERIE_ROOMS})
   if(EXISTS ${CMAKE_CURRENT_SOURCE_DIR}/${room}/CMakeLists.txt)
     add_subdirectory(${room})

@@ -1,6 +1,6 @@
 #pragma once
 
-// Deliberate bugs of the verdict, for server/operator_sim_test.cc.
+// Deliberate bugs of the verdict, for sim/server/operator_sim_test.cc.
 
 #include "base/mutant.h"
 

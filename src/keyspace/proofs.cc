@@ -63,7 +63,8 @@ constexpr Line kOfRaft[] = {
     {"reads survive", {"Guarantees.MinorityCut", kTrials}},
     {"writes survive", kHistories},
     {"a side", kMinority},
-    {"the leader is lost", {"ServerSim.KilledLeaderLosesNothing", "src/server/server_sim_test.cc"}},
+    {"the leader is lost",
+     {"ServerSim.KilledLeaderLosesNothing", "src/sim/server/server_sim_test.cc"}},
     {"a clock is wrong", kClocks},
     {"a log is damaged", kRottenLog},
     {"in crashes", kHistories},
@@ -126,7 +127,7 @@ constexpr Line kOfEvents[] = {{"a stream", kEventsSim},
                               {"of age", kEventsModel},
                               {"counted", kMinority}};
 
-constexpr std::string_view kTablesFile = "src/server/tables_sim_test.cc";
+constexpr std::string_view kTablesFile = "src/sim/server/tables_sim_test.cc";
 constexpr Proof kTablesSim{"TablesSim.KeepsQuorumWritesUnderFaults", kTablesFile};
 constexpr Proof kTablesSerial{"TablesSim.TransactionsAreLinearizable", kTablesFile};
 constexpr Proof kTablesLevels{"levels_count_replicas", "test/protocols/cql/e2e_cql.py"};

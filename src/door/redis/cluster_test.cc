@@ -446,7 +446,7 @@ class ConditionalTest : public DoorTest {
 };
 
 // Conditional commands come to where the key is decided about, at whichever node they are asked:
-// here each node's registers are its own. What replicas agree on: server/server_sim_test.cc.
+// here each node's registers are its own. What replicas agree on: sim/server/server_sim_test.cc.
 TEST_F(ConditionalTest, AreDecidedWhereTheKeyIs) {
   Client one(world, NodeId(1)), two(world, NodeId(2)), three(world, NodeId(3));
   for (const std::string key : {"a", "b", "c", "d", "e", "f"}) {

@@ -8,7 +8,7 @@ namespace coterie::node {
 
 inline constexpr std::size_t kLargeNodesMax = 2'000;
 /// A cluster is large (ClusterMap::large) once it has had more nodes than this.
-/// server/tree_threshold_sim_test.cc measures what that saves.
+/// sim/server/tree_threshold_sim_test.cc measures what that saves.
 inline constexpr std::size_t kSmallClusterNodesMax = 32;
 
 /// Setting this to "yes" makes a cluster of any size large. It is stored as ClusterMap::large.

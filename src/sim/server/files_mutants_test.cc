@@ -9,7 +9,7 @@ namespace coterie::chunks {
 namespace {
 
 TEST(FilesMutants, Objects) {
-  const TestSelection tests{{"server/files_sim_test.cc"}, "*KeepsObjects*"};
+  const TestSelection tests{{"sim/server/files_sim_test.cc"}, "*KeepsObjects*"};
   EXPECT_TRUE(Detects(tests, active_mutant, Mutant::kSealWithoutSync));
   EXPECT_TRUE(Detects(tests, active_mutant, Mutant::kTrustDisk));
   EXPECT_TRUE(Detects(tests, active_mutant, Mutant::kNeverRebuild));
@@ -18,18 +18,18 @@ TEST(FilesMutants, Objects) {
 }
 
 TEST(FilesMutants, Copies) {
-  const TestSelection tests{{"server/files_sim_test.cc"}, "*Copies*"};
+  const TestSelection tests{{"sim/server/files_sim_test.cc"}, "*Copies*"};
   EXPECT_TRUE(Detects(tests, active_mutant, Mutant::kCopyUnchecked));
   EXPECT_TRUE(Detects(tests, active_mutant, Mutant::kCollectShared));
 }
 
 TEST(FilesMutants, Conversion) {
-  const TestSelection tests{{"server/files_sim_test.cc"}, "*Conversion*"};
+  const TestSelection tests{{"sim/server/files_sim_test.cc"}, "*Conversion*"};
   EXPECT_TRUE(Detects(tests, active_mutant, Mutant::kConvertInPlace));
 }
 
 TEST(FilesMutants, Rename) {
-  const TestSelection tests{{"server/files_sim_test.cc"}, "*Rename*"};
+  const TestSelection tests{{"sim/server/files_sim_test.cc"}, "*Rename*"};
   EXPECT_TRUE(Detects(tests, active_mutant, Mutant::kRenameInTwoSteps));
 }
 

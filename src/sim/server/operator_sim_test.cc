@@ -254,7 +254,7 @@ TEST(OperatorSim, FollowingTheVerdictLosesNothing) {
 }
 
 TEST(OperatorMutants, VerdictIgnoresChunks) {
-  const TestSelection tests{{"server/operator_sim_test.cc"}, "OperatorSim.*"};
+  const TestSelection tests{{"sim/server/operator_sim_test.cc"}, "OperatorSim.*"};
   EXPECT_TRUE(Detects(tests, cli::active_health_mutant, cli::HealthMutant::kIgnoreChunks));
 }
 

@@ -9,7 +9,7 @@ namespace coterie::node {
 namespace {
 
 TEST(ReactorsMutants, PowerLossDuringAMove) {
-  const TestSelection tests{{"server/reactors_sim_test.cc"}, "*PowerLossDuringAMove*"};
+  const TestSelection tests{{"sim/server/reactors_sim_test.cc"}, "*PowerLossDuringAMove*"};
   EXPECT_TRUE(Detects(tests, active_mutant, Mutant::kMoveWithoutFlush));
   EXPECT_TRUE(Detects(tests, active_mutant, Mutant::kMoveWithoutLog));
   EXPECT_TRUE(Detects(tests, active_mutant, Mutant::kMoveWithoutTable));

@@ -9,18 +9,18 @@ namespace coterie::tables {
 namespace {
 
 TEST(TablesSimMutants, Quorums) {
-  const TestSelection tests{{"server/tables_sim_test.cc"}, "*QuorumWrites*"};
+  const TestSelection tests{{"sim/server/tables_sim_test.cc"}, "*QuorumWrites*"};
   EXPECT_TRUE(Detects(tests, active_mutant, Mutant::kAckAtOne));
   EXPECT_TRUE(Detects(tests, active_mutant, Mutant::kReadAlone));
 }
 
 TEST(TablesSimMutants, LocalQuorums) {
-  const TestSelection tests{{"server/tables_sim_test.cc"}, "*LocalWrites*"};
+  const TestSelection tests{{"sim/server/tables_sim_test.cc"}, "*LocalWrites*"};
   EXPECT_TRUE(Detects(tests, active_mutant, Mutant::kAckAnywhere));
 }
 
 TEST(TablesSimMutants, Transactions) {
-  const TestSelection tests{{"server/tables_sim_test.cc"}, "*Linearizable*"};
+  const TestSelection tests{{"sim/server/tables_sim_test.cc"}, "*Linearizable*"};
   EXPECT_TRUE(Detects(tests, active_mutant, Mutant::kSkipUnfinished));
   EXPECT_TRUE(Detects(tests, active_mutant, Mutant::kIgnoreRegister));
 }

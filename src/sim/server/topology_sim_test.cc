@@ -326,7 +326,7 @@ TEST(TopologySim, TheVerdictCoversChunksThatCannotSpread) {
 }
 
 TEST(TopologyMutants, VerdictIgnoresChunks) {
-  const TestSelection tests{{"server/topology_sim_test.cc"}, "TopologySim.TheVerdictCovers*"};
+  const TestSelection tests{{"sim/server/topology_sim_test.cc"}, "TopologySim.TheVerdictCovers*"};
   EXPECT_TRUE(Detects(tests, cli::active_health_mutant, cli::HealthMutant::kIgnoreChunks));
 }
 

@@ -9,12 +9,12 @@ namespace coterie::door::redis {
 namespace {
 
 TEST(MigrationMutants, Responses) {
-  const TestSelection tests{{"server/lane_clients_sim_test.cc"}, "*AnsweredAsOnOneLane"};
+  const TestSelection tests{{"sim/server/lane_clients_sim_test.cc"}, "*AnsweredAsOnOneLane"};
   EXPECT_TRUE(Detects(tests, active_migration_mutant, MigrationMutant::kLeaveInput));
 }
 
 TEST(MigrationMutants, ClientCommands) {
-  const TestSelection tests{{"server/lane_clients_sim_test.cc"}, "*OperatorsSee*"};
+  const TestSelection tests{{"sim/server/lane_clients_sim_test.cc"}, "*OperatorsSee*"};
   EXPECT_TRUE(Detects(tests, active_migration_mutant, MigrationMutant::kStayAway));
 }
 

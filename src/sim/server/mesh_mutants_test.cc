@@ -23,7 +23,7 @@ TEST(MeshMutants, Rules) {
 }
 
 TEST(MeshMutants, Cluster) {
-  const TestSelection tests{{"server/mesh_sim_test.cc"}};
+  const TestSelection tests{{"sim/server/mesh_sim_test.cc"}};
   EXPECT_TRUE(Detects(tests, active_mutant, Mutant::kWriteUnchecked));
   EXPECT_TRUE(Detects(tests, active_mutant, Mutant::kReadWithoutBarrier));
 }

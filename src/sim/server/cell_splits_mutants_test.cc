@@ -9,12 +9,12 @@ namespace coterie::node {
 namespace {
 
 TEST(CellSplitsMutants, AreDetected) {
-  const TestSelection tests{{"server/cell_splits_sim_test.cc"}, "*ClientsSeeNoError"};
+  const TestSelection tests{{"sim/server/cell_splits_sim_test.cc"}, "*ClientsSeeNoError"};
   EXPECT_TRUE(Detects(tests, active_leaderless_mutant, LeaderlessMutant::kSplitMissesWrites));
 }
 
 TEST(CellSplitsMutants, AreDetectedUnderFaults) {
-  const TestSelection tests{{"server/cell_splits_sim_test.cc"}, "*UnderFaults*"};
+  const TestSelection tests{{"sim/server/cell_splits_sim_test.cc"}, "*UnderFaults*"};
   EXPECT_TRUE(Detects(tests, active_leaderless_mutant, LeaderlessMutant::kSplitForgetsHalves));
 }
 

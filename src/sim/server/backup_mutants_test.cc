@@ -9,22 +9,22 @@ namespace coterie::node {
 namespace {
 
 TEST(BackupMutants, MergingKeyspace) {
-  const TestSelection tests{{"server/backup_sim_test.cc"}, "*AMerging*"};
+  const TestSelection tests{{"sim/server/backup_sim_test.cc"}, "*AMerging*"};
   EXPECT_TRUE(Detects(tests, active_backup_mutant, BackupMutant::kTakeUnheard));
 }
 
 TEST(BackupMutants, OrderedKeyspace) {
-  const TestSelection tests{{"server/backup_sim_test.cc"}, "*AnOrdered*"};
+  const TestSelection tests{{"sim/server/backup_sim_test.cc"}, "*AnOrdered*"};
   EXPECT_TRUE(Detects(tests, active_backup_mutant, BackupMutant::kShowParts));
 }
 
 TEST(BackupMutants, PartitionedKeyspace) {
-  const TestSelection tests{{"server/backup_sim_test.cc"}, "*WhatIsRead*"};
+  const TestSelection tests{{"sim/server/backup_sim_test.cc"}, "*WhatIsRead*"};
   EXPECT_TRUE(Detects(tests, active_backup_mutant, BackupMutant::kReadNow));
 }
 
 TEST(BackupMutants, Streams) {
-  const TestSelection tests{{"server/backup_logs_sim_test.cc"}, "*Streams*"};
+  const TestSelection tests{{"sim/server/backup_logs_sim_test.cc"}, "*Streams*"};
   EXPECT_TRUE(Detects(tests, active_backup_mutant, BackupMutant::kForgetPositions));
 }
 
