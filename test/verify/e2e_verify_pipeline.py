@@ -7,7 +7,7 @@ import json
 import os
 
 from demo_cluster import DemoCluster, claim, does, main
-from verify.verify_support import VALID, claim_found, claim_valid, verify, workloads
+from verify.verify_support import claim_found, claim_valid, verify, workloads
 
 FAULT_SECONDS = int(os.environ.get("FAULT_SECONDS", "0"))
 PIPELINE = ("--workload", "pipeline")
