@@ -355,11 +355,6 @@ Result<BackedUpKeyspace> SalvageRanges(AdminSession& session, const SalvagePlan&
   part.moment = "salvaged from " + plan.moment;
   saved.parts.push_back(std::move(part));
   WarnOfMissingKeys(ranges, found, saved);
-  if (found.lacks_version()) {
-    saved.warnings.emplace_back(
-        "The record of the database's word boundaries is lost, so it gets those of format version "
-        "11. If it is newer, recompute its tsvector values and REINDEX its text search indexes.");
-  }
   if (HasEffects(saved.declared)) {
     saved.warnings.emplace_back(
         "Its topics, queues and events are saved as of other times, so effects of its "

@@ -98,8 +98,6 @@ Task<SqlStatus> CreateWithOptions(SessionState* session, std::string name,
   if (!wanted.source.empty()) {
     COT_CO_ASSIGN(const CatalogPtr source, co_await host.catalog_of(wanted.source));
     inherited = LocaleOf(*source);
-    if (DatabaseSecurityIn(VisibleUsers(*session), wanted.source).c_ctype())
-      inherited.set_c_ctype(true);
   }
   COT_CO_ASSIGN(const catalog::Locale locale, LocaleOfOptions(options, inherited));
   if (!wanted.source.empty() && !IsSameLocale(locale, inherited))

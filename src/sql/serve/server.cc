@@ -10,6 +10,7 @@
 #include "base/feature.h"
 #include "resilience/backoff.h"
 #include "service/relay/relay_client.h"
+#include "sql/catalog/collations.h"
 #include "sql/serve/sql_session.h"
 #include "sql/state/logins.h"
 #include "sql/state/statistics/statistics_cache.h"
@@ -395,7 +396,10 @@ Task<SqlResult<std::unique_ptr<Session>>> Server::Connect(SessionStart start) {
                      fmt::format("database \"{}\" is not currently accepting connections", name));
   }
   COT_CO_TRY(AdmitLogin(state));
-  if (record.c_ctype()) state.settings.SetFixed("lc_ctype", "C");
+  if (record.c_ctype()) {  // before format version 12, that had no effect
+    COT_CO_ASSIGN(const CatalogPtr catalog, co_await state.database.LatestCatalog());
+    if (LocaleOf(*catalog).c_ctype()) state.settings.SetFixed("lc_ctype", "C");
+  }
   ApplyStoredSettings(state);
   for (const auto& [setting, value] : state.start.settings) {
     if (!IsWord(setting, "session_authorization")) COT_CO_TRY(state.settings.Set(setting, value));

@@ -76,8 +76,9 @@ void FillDatabase(const Catalog& catalog, Execution& x, Rows& rows) {
   if (std::ranges::count(names, own) == 0) names.push_back(own);
   for (const std::string& name : names) {
     const catalog::DatabaseSecurity record = DatabaseSecurityIn(VisibleUsers(x.session), name);
-    // A database that was restored under another name has no record.
-    const bool c_ctype = record.c_ctype() || (name == own && LocaleOf(catalog).c_ctype());
+    // A database that was restored under another name has no record, and before format version 12
+    // the record's LC_CTYPE had no effect.
+    const bool c_ctype = name == own ? LocaleOf(catalog).c_ctype() : record.c_ctype();
     const std::string& icu = name == own ? LocaleOf(catalog).icu() : record.icu_locale();
     rows.Add({{"oid", Number(OidOfDatabase(name, own))},
               {"datname", Text(name)},

@@ -152,6 +152,23 @@ Task<SqlStatus> RebuildInSomeMode(MigratedDatabase* database, Catalog::Index fou
   co_return SqlStatus();
 }
 
+/// Leaves the inline view, or the generated columns, that may have other words to the later steps.
+SqlStatus MarkStoredWords(Definer& definer, const Table& table) {
+  catalog::Relation copy = table.stored;
+  bool has_any = copy.exact_text_rules() && IsOutdatedInlineView(*definer.before(), table);
+  if (has_any) copy.set_exact_text_rules(false);
+  for (catalog::Column& column : *copy.mutable_columns()) {
+    const StoredRules rules{.postgres_words = false, .bindings = &column.bindings()};
+    if (!column.generated() || !column.bindings().exact_text_rules() ||
+        !MayGiveOtherResults(column.default_text(), rules)) {
+      continue;
+    }
+    column.mutable_bindings()->set_exact_text_rules(false);
+    has_any = true;
+  }
+  return has_any ? definer.Save(std::move(copy)) : SqlStatus();
+}
+
 }  // namespace
 
 Task<SqlResult<bool>> MigrateIndex(MigratedDatabase* database, Oid index) {
@@ -181,11 +198,7 @@ Task<SqlStatus> AdoptPostgresWords(Definer* definer) {
   if (before->has_postgres_words()) co_return SqlStatus();
   for (const auto& entry : before->tables()) {
     const TablePtr table = entry.second;
-    if (table->stored.exact_text_rules() && IsOutdatedInlineView(*before, *table)) {
-      catalog::Relation copy = table->stored;
-      copy.set_exact_text_rules(false);
-      COT_CO_TRY(definer->Save(std::move(copy)));
-    }
+    COT_CO_TRY(MarkStoredWords(*definer, *table));
     for (const catalog::Index& index : table->stored.indexes()) {
       if (!index.has_bindings() || !DependsOnWords(index)) continue;
       if (!MustRebuildAtOnce(*table, index)) {

@@ -1,6 +1,8 @@
 // The order of the conversions, and those that check or compute rows in one transaction.
 #include "sql/upgrade/definitions.h"
 
+#include <fmt/format.h>
+
 #include <algorithm>
 #include <charconv>
 #include <cstddef>
@@ -17,6 +19,7 @@
 #include "sql/define/type_definer.h"
 #include "sql/state/prepared.h"
 #include "sql/state/rights.h"
+#include "sql/types/extensions/extension.h"
 
 namespace coterie::sql {
 
@@ -99,15 +102,33 @@ Task<SqlStatus> MigrateCheck(MigratedDatabase* database, Oid entry, Oid check) {
   co_return co_await database->Change(convert);
 }
 
-/// The stored values stay. The marks make the previous release compute new ones as this one does.
+/// A check that holds for the rows whose stored value is what the column gives now.
+catalog::Check StoredValueCheck(const Definer& definer, const catalog::Column& column) {
+  const bool is_built_in = column.type() < kFirstExtensionMember;
+  const std::string cast =
+      is_built_in ? "::" + definer.NameOf(column.type(), column.modifier()) : "";
+  catalog::Check check;
+  check.set_expression(fmt::format("{}::text IS NOT DISTINCT FROM ({}){}::text",
+                                   Quoted(column.name()), column.default_text(), cast));
+  *check.mutable_bindings() = column.bindings();
+  return check;
+}
+
+/// Writers go on, since they store today's values. Error: 23514, a row has another value, which
+/// only its owner may replace.
 Task<SqlStatus> ConvertGeneratedColumns(Definer* definer, Oid oid) {
   const TablePtr table = definer->current().Find(oid);
   if (table == nullptr) co_return SqlStatus();
-  catalog::Relation copy = table->stored;
-  for (catalog::Column& column : *copy.mutable_columns()) {
-    if (IsOutdated(*table, column)) MarkCurrent(&column);
+  COT_CO_TRY(co_await CheckNoPreparedWriter(definer, oid));
+  TableDraft draft{.old = table, .table = table->stored};
+  for (catalog::Column& column : *draft.table.mutable_columns()) {
+    if (!IsOutdated(*table, column)) continue;
+    MarkCurrent(&column);
+    ValidateCheck(*definer, StoredValueCheck(*definer, column), &draft);
   }
-  co_return definer->Save(std::move(copy));
+  const UserSwitch owner(definer->session(), table->stored.security(), /*restricted=*/true);
+  COT_CO_TRY(co_await definer->Verify(&draft.todo.checks));
+  co_return definer->Save(std::move(draft.table));
 }
 
 /// Error: 23514, a row is in another partition than today's rules give it.

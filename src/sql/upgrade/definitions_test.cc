@@ -155,6 +155,21 @@ TEST_F(DefinitionMigration, ChecksPartitions) {
   EXPECT_EQ(db.Line("INSERT INTO t TABLE one RETURNING tableoid::regclass"), "rest");
 }
 
+// Claim: stored values stay, and are listed while today's rules give others.
+TEST_F(DefinitionMigration, ComparesGeneratedColumns) {
+  Run("CREATE TABLE t (a text, b bool, g char(9) GENERATED ALWAYS AS (a || 't') STORED);"
+      "INSERT INTO t VALUES ('a', true)");
+  testing::RewriteRelation(db, "t", [](catalog::Relation& table) {
+    table.mutable_columns(2)->set_default_text("a || b");
+  });
+  testing::AgeCatalog(db, 11);
+  testing::Migrate(db);
+  EXPECT_EQ(Listed(), "generated column,g,not converted");
+  EXPECT_EQ(db.Line("SELECT g::text FROM t"), "at");
+  Run("UPDATE t SET a = a");
+  EXPECT_EQ(testing::Migrate(db).unconverted, 0U);
+}
+
 TEST_F(DefinitionMigration, RefillsInlineViews) {
   Run("CREATE TABLE t (a text, b bool); INSERT INTO t VALUES ('a', true);"
       "CREATE MATERIALIZED VIEW v WITH (inline) AS SELECT a || 't' AS k, count(*) FROM t GROUP BY "
@@ -171,7 +186,8 @@ TEST_F(DefinitionMigration, RefillsInlineViews) {
 TEST_F(DefinitionMigration, BindsTheNamesOfVersion9) {
   Run(R"(CREATE SCHEMA a; CREATE SCHEMA b; CREATE SEQUENCE s; SET search_path = public, a;
          CREATE TABLE a.both AS SELECT 1 AS n; CREATE TABLE b.both AS SELECT 2 AS n;
-         CREATE TABLE a.one (n int DEFAULT nextval('s'), x bool CONSTRAINT c CHECK (x OR x IS NULL));
+         CREATE TABLE a.one (n int DEFAULT nextval('s'), x bool,
+                             CONSTRAINT c CHECK (x OR x IS NULL));
          CREATE VIEW guess AS TABLE "both"; CREATE VIEW v AS SELECT n FROM one)");
   testing::AgeCatalog(db, 9);
   testing::Migrate(db);
