@@ -1,6 +1,7 @@
 # Thin targets over CMake and the tools. `make help` lists them. Each does its own set-up.
 
-BUILD := build/release
+PRESET := $(if $(filter command,$(origin CXX)),$(if $(filter g++,$(CXX)),gcc,$(error CXX can only be g++)),release)
+BUILD := build/$(PRESET)
 BINARY := $(BUILD)/coterie
 JOBS ?= $(shell nproc)
 CONFIGURE := cmake -Wno-author --log-level=WARNING --preset
@@ -26,12 +27,12 @@ test-packages:
 
 # A build directory has no tests until a target needs them, and keeps them from then on.
 configure: packages
-	@$(CONFIGURE) release $(if $(wildcard $(BUILD)/CMakeCache.txt),,-DCOTERIE_TESTS=OFF) >/dev/null
+	@$(CONFIGURE) $(PRESET) $(if $(wildcard $(BUILD)/CMakeCache.txt),,-DCOTERIE_TESTS=OFF) >/dev/null
 
 test-configure: test-packages
 	@$(CONFIGURE) release -DCOTERIE_TESTS=ON >/dev/null
 
-build: configure ## the binary, at build/release/coterie
+build: configure ## the binary, at build/release/coterie; with CXX=g++, at build/gcc/coterie
 	@ninja -C $(BUILD) -j $(JOBS) coterie
 	@ls -l $(BINARY)
 
