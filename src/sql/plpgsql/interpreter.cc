@@ -103,11 +103,11 @@ bool Interpreter::RunPlainly() {
 }
 
 Task<SqlStatus> Interpreter::PerformNext() {
+  static constexpr op::Fail kUnreachable{"XX000", "internal error: an instruction has failed"};
   const auto perform = [this](const auto& operation) -> Task<SqlStatus> {
     if constexpr (requires { this->Perform(&operation); }) {
       return this->Perform(&operation);
     } else {
-      static constexpr op::Fail kUnreachable{"XX000", "internal error: an instruction has failed"};
       return this->Perform(&kUnreachable);
     }
   };
