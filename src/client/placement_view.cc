@@ -34,11 +34,6 @@ void AddPlacement(const keyspace::Placement& placement, Json& body) {
   if (!placement.non_voters.empty()) body.Set("non_voters", keyspace::NonVotersText(placement));
 }
 
-bool HasPlacement(const Json& keyspace) {
-  return !keyspace::IsDefault(PlacementFromJson(keyspace["promise"])) ||
-         !keyspace["spans"].items().empty();
-}
-
 std::vector<keyspace::Explanation::Section> PlacementSections(const Json& keyspace) {
   std::vector<keyspace::Explanation::Section> sections;
   for (const Json& report : keyspace["placements"].items()) {

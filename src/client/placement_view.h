@@ -32,8 +32,6 @@ Result<keyspace::Placement> ParsePlacement(const PlacementFlags& flags);
 keyspace::Placement PlacementFromJson(const Json& object);
 /// Adds the parts that are set to the body of a request.
 void AddPlacement(const keyspace::Placement& placement, Json& body);
-/// Whether a keyspace, as the admin API describes it, or one of its spans has a placement.
-bool HasPlacement(const Json& keyspace);
 /// What the keyspace survives and costs, as sections of `keyspace explain`.
 std::vector<keyspace::Explanation::Section> PlacementSections(const Json& keyspace);
 

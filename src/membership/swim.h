@@ -88,7 +88,6 @@ class Swim {
   void Send(NodeId to, Message::Kind kind, std::uint64_t sequence, NodeId target = {});
   std::vector<Update> UpdatesFor(NodeId to);
   void AfterStall(Instant now);
-  std::vector<NodeId> MemberIds() const;
 
   // probing.cc
   Duration ProbeInterval() const;

@@ -133,8 +133,6 @@ void AppendVersion(std::string& out, const Head& head, std::string_view value) {
   out.append(value);
 }
 
-std::string EncodeTombstone() { return std::string(1, kTombstone); }
-
 std::optional<ParsedVersion> ParseVersion(Revision revision, std::string_view bytes) {
   if (bytes.empty() || bytes[0] < kTombstone || bytes[0] > kVersion) return std::nullopt;
   ParsedVersion parsed;

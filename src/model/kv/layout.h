@@ -67,7 +67,6 @@ std::string KeyOfBound(std::string_view bound);
 /// A tombstone if `head` is not live.
 std::string EncodeVersion(const Head& head, std::string_view value);
 void AppendVersion(std::string& out, const Head& head, std::string_view value);
-std::string EncodeTombstone();
 struct ParsedVersion {
   Head head;
   std::string_view value;

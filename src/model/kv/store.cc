@@ -252,6 +252,4 @@ std::optional<LeaseInfo> Store::FindLease(std::int64_t id, bool with_keys) const
   return info;
 }
 
-std::uint64_t Store::lease_generation() const { return state_->leases.generation(); }
-
 }  // namespace coterie::kv

@@ -191,8 +191,6 @@ class Store final : public model::StateMachine {
   /// Leases in the replicated state, by id.
   std::vector<std::int64_t> LeaseIds() const;
   std::optional<LeaseInfo> FindLease(std::int64_t id, bool with_keys) const;
-  /// Changes whenever a lease is granted, renewed or revoked (for LeaseKeeper).
-  std::uint64_t lease_generation() const;
 
   /// Deletes some of what compaction made garbage; true if there is more. Called by the driver when
   /// idle; invisible to readers, and may differ between replicas in progress but not in result.

@@ -438,14 +438,6 @@ void RaftReplica::ApplyCommitted() {
   if (!to_apply_.empty()) world_.executor().Arm(apply_timer_, world_.Now());
 }
 
-runtime::Task<bool> RaftReplica::WaitForLeader(Instant deadline) {
-  while (core_.leader() == NodeId()) {
-    const bool notified = co_await leadership_changed_.WaitUntil(deadline);
-    if (!notified) co_return core_.leader() != NodeId();
-  }
-  co_return true;
-}
-
 runtime::Task<Result<std::unique_ptr<model::StateMachine::Answer>>> RaftReplica::Propose(
     std::string command, Instant deadline) {
   if (command.size() > options_.command_bytes_max) co_return Fail(ErrorCode::kTooLarge, "command");

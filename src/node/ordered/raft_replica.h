@@ -209,8 +209,6 @@ class RaftReplica final : public Replica, public AppointedReplica {
   const SnapshotTransfer& snapshots() const { return *snapshots_; }
   /// Notified when leader, term or role changed.
   runtime::Notification& leadership_changed() { return leadership_changed_; }
-  /// Waits until this replica leads or another leader is known; false at `deadline`.
-  runtime::Task<bool> WaitForLeader(Instant deadline);
 
  private:
   friend class SnapshotTransfer;

@@ -38,7 +38,6 @@ class SimInode {
   /// with all that was in it, by a draw of its own; lost sectors are dropped.
   void Crash(Random& random, std::size_t unit);
   void FlipBit(std::uint64_t offset, int bit);
-  bool HasUnsynced() const { return !touched_.empty() || size_ != durable_size_; }
 
  private:
   using Bytes = std::array<char, kPageBytes>;

@@ -114,7 +114,6 @@ class OrderedCommands final : public Executor {
   std::uint64_t WriterOf(const std::string& keyspace, std::int64_t revision) const;
 
  private:
-  friend class OrderedTransaction;
   struct State;
   std::unique_ptr<State> state_;
 };

@@ -129,8 +129,6 @@ class Catalog {
   FunctionPtr FindFunction(Oid oid) const;
   ObjectPtr FindObject(Oid oid) const;
   ObjectPtr FindObject(ObjectKind kind, Oid schema, std::string_view name) const;
-  /// In all schemas. Operator classes of different index methods may have the same name.
-  std::vector<ObjectPtr> ObjectsNamed(ObjectKind kind, std::string_view name) const;
   const PersistentMap<Oid, ObjectPtr>& objects() const { return objects_; }
   /// Null: it is not installed. The result is valid until the catalog changes.
   const catalog::Extension* FindExtension(std::string_view name) const;

@@ -207,15 +207,6 @@ ObjectPtr Catalog::FindObject(ObjectKind kind, Oid schema, std::string_view name
   return nullptr;
 }
 
-std::vector<ObjectPtr> Catalog::ObjectsNamed(ObjectKind kind, std::string_view name) const {
-  std::vector<ObjectPtr> out;
-  if (objects_.empty()) return out;
-  for (const Oid oid : Named(NameKind::kObject, name, 0)) {
-    if (KindOf(*objects_.at(oid)) == kind) out.push_back(objects_.at(oid));
-  }
-  return out;
-}
-
 bool Catalog::HasFunctionNamed(std::string_view name) const {
   const NameKey* const found = names_.Ceiling({NameKind::kFunction, name, 0, 0});
   return found != nullptr && std::get<NameKind>(*found) == NameKind::kFunction &&

@@ -30,7 +30,6 @@ class ConstantEvaluator {
   ConstantEvaluator& operator=(const ConstantEvaluator&) = delete;
   ~ConstantEvaluator();
 
-  bool has_parameters() const { return parameters_ != nullptr; }
   /// Nullopt: it fails, is costly, or needs parameters that are not known. `column`: the value of
   /// place 0. Requires: it has no other column, no subquery and nothing volatile.
   std::optional<Datum> ValueOf(const ExprPtr& expression, const Datum& column = {});

@@ -27,7 +27,6 @@ class TransactionBuffer {
 
   std::uint64_t at() const { return at_; }
   std::uint64_t keys() const { return keys_; }
-  const CatalogPtr& catalog_before() const { return before_; }
 
   /// Takes the change if it is to the catalog, whose entries precede all rows.
   bool AddCatalogChange(feed::Change& change);

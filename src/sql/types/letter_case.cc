@@ -172,8 +172,4 @@ const Function* AsciiKeyRanges(const Function& function) {
   return function.call == functions::Upper ? &kUpperKeyRanges : nullptr;
 }
 
-bool IsAsciiKeyRanges(const Function* function) {
-  return function == &kLowerKeyRanges || function == &kUpperKeyRanges;
-}
-
 }  // namespace coterie::sql

@@ -22,6 +22,5 @@ const Function* AsciiVariant(const Function* function);
 /// and then exclusive, of each range of index keys that may hold such an x. Null for other
 /// functions.
 const Function* AsciiKeyRanges(const Function& function);
-bool IsAsciiKeyRanges(const Function* function);
 
 }  // namespace coterie::sql
