@@ -11,8 +11,8 @@ namespace coterie::sql {
 namespace {
 
 constexpr std::string_view kAwaitsMigrationHint =
-    "Retry the transaction. `coterie upgrade status` shows the migration, and "
-    "coterie_outdated_objects what it has left.";
+    "Retry the transaction. `coterie upgrade status` shows the migration. If the object is still "
+    "in coterie_outdated_objects after that, drop it.";
 
 }  // namespace
 

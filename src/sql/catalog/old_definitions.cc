@@ -125,11 +125,14 @@ bool MayUseLetterCase(std::string_view operation) {
 }
 
 /// A `name` has had the collation "C" only since version 12.
-bool MayHaveNameOrCitext(const std::string& text, const Table* table) {
-  const auto is_it = [](Oid type) {
-    return type == type_oid::kName || type >= kFirstExtensionMember;
-  };
-  return table == nullptr || text.contains("::name") || std::ranges::any_of(table->types, is_it);
+bool MayReadNameOrCitext(const ParsedText& parsed, const Table& table) {
+  return std::ranges::any_of(parsed.nodes(), [&table](const ProtobufCMessage* node) {
+    if (node->descriptor != &pg_query__column_ref__descriptor) return false;
+    const auto* const reference = reinterpret_cast<const PgQuery__ColumnRef*>(node);
+    const int column = table.ColumnOf(LastWord(COT_NODES(reference, fields)));
+    const Oid type = column < 0 ? 0 : table.types[static_cast<std::size_t>(column)];
+    return type == type_oid::kName || IsExtensionMember(type);
+  });
 }
 
 bool CallsFunctionFrom(const catalog::Bindings* bindings, Oid first) {
@@ -237,8 +240,9 @@ bool MayGiveOtherResults(const std::string& text, const StoredRules& rules) {
   if (text.empty() || (!is_old && rules.postgres_words)) return false;
   if (CallsFunctionFrom(rules.bindings, is_old ? 0 : kFirstUserOid)) return true;
   if (is_old && text.contains("like_regex")) return true;
-  const bool has_old_case = !rules.unicode_case || MayHaveNameOrCitext(text, rules.table);
   const ParsedText parsed(text);
+  const bool has_old_case = !rules.unicode_case || rules.table == nullptr ||
+                            text.contains("::name") || MayReadNameOrCitext(parsed, *rules.table);
   return std::ranges::any_of(parsed.nodes(), [&](const ProtobufCMessage* node) {
     const std::string_view operation = OperationOf(node);
     if (MaySplitWords(operation)) return true;

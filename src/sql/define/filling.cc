@@ -72,11 +72,15 @@ PlanPtr Definer::ReadAll(const TablePtr& table) {
   return ScanOfColumns(table, std::vector<bool>(table->types.size(), true));
 }
 
+// Today's rules fill a new storage, so a definition that is older gets their marks.
 Task<SqlStatus> Definer::Place(Relation* table) {
   COT_CO_ASSIGN(const keyspace::Placement placement, PlacementOfRelation(*catalog_, *table));
   if (table->source() != 0 && table->group_storage() == 0) {
     COT_CO_ASSIGN(const std::uint32_t storage, co_await work_.BeginStorage(placement));
     table->set_group_storage(storage);
+    table->set_unicode_case(true);
+    table->set_common_types(true);
+    table->set_exact_text_rules(true);
   }
   if (table->storage() == 0) {
     COT_CO_ASSIGN(const std::uint32_t storage, co_await work_.BeginStorage(placement));
@@ -88,6 +92,11 @@ Task<SqlStatus> Definer::Place(Relation* table) {
     } else if (index.storage() == 0) {
       COT_CO_ASSIGN(const std::uint32_t storage, co_await work_.BeginStorage(placement));
       index.set_storage(storage);
+      if (index.has_bindings()) {
+        index.set_unicode_case(true);
+        index.set_common_types(true);
+        index.mutable_bindings()->set_exact_text_rules(true);
+      }
       index.set_records_values(NeedsValueRecords(session_, *table, index));
     }
   }

@@ -23,7 +23,9 @@ constexpr Duration kCatalogProbeTimeout = 10s;
 
 Task<Status> ProbeCatalog(node::RangeTransaction* transaction, bool* has_catalog) {
   COT_CO_ASSIGN(const auto version, co_await transaction->Get(VersionKey()));
-  *has_catalog = version.has_value();
+  // Another application's keyspace may have a key where the catalog's version would be.
+  catalog::Version parsed;
+  *has_catalog = version && parsed.ParseFromString(*version) && parsed.number() > 0;
   co_return Ok();
 }
 
@@ -76,8 +78,6 @@ Task<Result<node::MigrationStep>> MigrateDatabase(MigrationHost host, DatabaseSt
   SqlResult<node::MigrationStep> done =
       co_await RunDatabaseStep(&host.server(), std::move(step), std::move(name), std::move(from));
   if (done) co_return std::move(*done);
-  // Another application's keyspace may have a key where the catalog's version would be.
-  if (done.error().state == "XX001") co_return node::MigrationStep();
   // The message of a SQL error may quote a value, which no log may have.
   co_return Fail(ErrorCode::kContended, fmt::format("SQLSTATE {}", done.error().state));
 }

@@ -171,24 +171,24 @@ SqlStatus MarkStoredWords(Definer& definer, const Table& table) {
 
 }  // namespace
 
-Task<SqlResult<bool>> MigrateIndex(MigratedDatabase* database, Oid index) {
+Task<SqlResult<bool>> RenewOldIndex(MigratedDatabase* database, Oid index) {
   SqlSession& session = database->session();
   COT_CO_TRY(co_await session.ReadCatalog());
   const Catalog::Index old = session.state().catalog->FindIndex(index);
-  const bool is_old = NeedsRebuild(session.state(), old);
-  if (is_old) {
-    COT_CO_TRY(co_await RebuildInSomeMode(database, old));
-    COT_CO_TRY(co_await session.ReadCatalog());
-  }
-  const Catalog::Index now = session.state().catalog->FindIndex(index);
-  if (now.index == nullptr || !IsBeingRebuilt(*now.index)) co_return is_old;
-  const SqlStatus filled = co_await FillMigratedIndex(&session, index);
-  if (!filled && !IsPermanentFailure(filled.error())) co_return std::unexpected(filled.error());
-  const auto end = [&](Definer* definer) {
-    return EndOnlineRebuild(definer, index, now.index->storage(), filled.has_value());
-  };
-  COT_CO_TRY(co_await database->Change(end));
+  if (!NeedsRebuild(session.state(), old)) co_return false;
+  // It would stay outdated.
+  if (!session.state().catalog->has_postgres_words() && DependsOnWords(*old.index)) co_return false;
+  COT_CO_TRY(co_await RebuildInSomeMode(database, old));
   co_return true;
+}
+
+Task<SqlStatus> FillRenewedIndex(MigratedDatabase* database, Oid index, std::uint32_t storage) {
+  const SqlStatus filled = co_await FillMigratedIndex(&database->session(), index);
+  if (!filled && !IsPermanentFailure(filled.error())) co_return filled;
+  const auto end = [&](Definer* definer) {
+    return EndOnlineRebuild(definer, index, storage, filled.has_value());
+  };
+  co_return co_await database->Change(end);
 }
 
 // The previous release follows the database's mark at once, so the same commit has to stop its
@@ -198,7 +198,12 @@ Task<SqlStatus> AdoptPostgresWords(Definer* definer) {
   if (before->has_postgres_words()) co_return SqlStatus();
   for (const auto& entry : before->tables()) {
     const TablePtr table = entry.second;
-    COT_CO_TRY(MarkStoredWords(*definer, *table));
+    // Without its mark, it would lose those clauses at the next decoding.
+    if (table->stored.exact_text_rules() && table->stored.query().contains("COLLATE")) {
+      COT_CO_TRY(co_await RefillInlineView(definer, table->oid()));
+    } else {
+      COT_CO_TRY(MarkStoredWords(*definer, *table));
+    }
     for (const catalog::Index& index : table->stored.indexes()) {
       if (!index.has_bindings() || !DependsOnWords(index)) continue;
       if (!MustRebuildAtOnce(*table, index)) {

@@ -66,13 +66,17 @@ std::optional<catalog::Bindings> RecordAlong(Definer& definer, const Table& tabl
   return std::move(*bound);
 }
 
-/// Each caller's search_path used to decide. What the usual schemas lack counts only if one other
-/// schema has it, since a guess could show one tenant's table to all.
+/// Each caller's search_path used to decide. A guess could show one tenant's table to all, so a
+/// name that may mean several objects gets empty bindings: it fails when it is used, and is listed.
 catalog::Bindings InferOldBindings(Definer& definer, const Table& table, const OldTexts& texts) {
   const Catalog& catalog = definer.current();
-  const std::string path = Quoted(catalog.SchemaName(table.stored.schema())) + ", public";
+  const std::string own = Quoted(catalog.SchemaName(table.stored.schema()));
+  const std::string path = own + ", public";
   std::optional<catalog::Bindings> bound = RecordAlong(definer, table, texts, path);
-  if (!bound) {
+  if (bound) {
+    const auto reversed = RecordAlong(definer, table, texts, "public, " + own);
+    if (reversed && reversed->SerializeAsString() != bound->SerializeAsString()) return {};
+  } else {
     int matches = 0;
     for (const auto& [oid, schema] : catalog.schemas()) {
       auto other = RecordAlong(definer, table, texts, path + ", " + Quoted(schema.name()));
@@ -80,7 +84,7 @@ catalog::Bindings InferOldBindings(Definer& definer, const Table& table, const O
       ++matches;
       bound = std::move(other);
     }
-    if (matches != 1) return {};  // it fails when it is used, and is listed
+    if (matches != 1) return {};
   }
   bound->set_exact_text_rules(false);  // its rows are not converted yet
   for (const TypeDefiner::StoredText& one : texts) {

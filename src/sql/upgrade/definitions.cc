@@ -11,6 +11,7 @@
 #include <utility>
 #include <vector>
 
+#include "sql/catalog/building.h"
 #include "sql/catalog/inheritance.h"
 #include "sql/catalog/old_definitions.h"
 #include "sql/define/tables/table_commands.h"
@@ -28,6 +29,8 @@ using runtime::Task;
 namespace {
 
 constexpr std::size_t kEntriesPerMigrationStep = 20;
+/// A waiting request for a table lock holds up the table's other sessions.
+constexpr Duration kLockedTablePause = 5s;
 
 /// The first entries after `last` that have old marks, in the order of their OIDs.
 std::vector<Oid> NextOldEntries(const Catalog& catalog, Oid last) {
@@ -145,25 +148,6 @@ Task<SqlStatus> ConvertPartitionKey(Definer* definer, Oid oid) {
   co_return co_await drafts.Finish();
 }
 
-Task<SqlStatus> RefillInlineView(Definer* definer, Oid oid) {
-  const TablePtr view = definer->current().Find(oid);
-  if (view == nullptr || !IsOutdatedInlineView(definer->current(), *view)) co_return SqlStatus();
-  const TablePtr source = definer->current().Find(view->stored.source());
-  COT_CO_TRY(co_await CheckNoPreparedWriter(definer, source->oid()));
-  COT_CO_TRY(definer->CheckMayReadAll(source->stored));
-  const TableChange change{
-      .old = source->stored, .now = source->stored, .rebuilds = false, .verifies = true};
-  COT_CO_TRY(co_await KeepWritersOut(&definer->session(), &definer->work(), change));
-  catalog::Relation copy = view->stored;
-  copy.set_unicode_case(true);
-  copy.set_common_types(true);
-  copy.set_exact_text_rules(true);
-  COT_CO_TRY(co_await definer->PlaceAnew(&copy));
-  COT_CO_TRY(definer->Save(std::move(copy)));
-  definer->Show();
-  co_return co_await definer->FillInlineView(oid);
-}
-
 /// What fails for good stays outdated, and the next pass tries it again.
 Task<SqlStatus> TryConversion(MigratedDatabase* database, Task<SqlStatus> (*convert)(Definer*, Oid),
                               Oid table, std::uint64_t* converted) {
@@ -174,48 +158,83 @@ Task<SqlStatus> TryConversion(MigratedDatabase* database, Task<SqlStatus> (*conv
   co_return done;
 }
 
-Task<SqlStatus> MigrateTable(MigratedDatabase* database, CatalogPtr catalog, TablePtr table,
-                             std::uint64_t* converted) {
-  const Oid oid = table->oid();
+/// The first phase of a pass: all that the writers of a table wait for.
+Task<SqlStatus> UnblockWriters(MigratedDatabase* database, Oid entry, std::uint64_t* converted) {
+  COT_CO_ASSIGN(const bool bound, co_await BindOldNames(database, entry));
+  if (bound) ++*converted;
+  const TablePtr table = database->catalog()->Find(entry);
+  if (table == nullptr) co_return SqlStatus();
   for (const catalog::Index& index : table->stored.indexes()) {
-    COT_CO_ASSIGN(const bool rebuilt, co_await MigrateIndex(database, index.oid()));
-    if (rebuilt) ++*converted;
+    if (!IsComputedIndex(index) && !HasOldKeys(*table, index)) continue;
+    COT_CO_ASSIGN(const bool renewed, co_await RenewOldIndex(database, index.oid()));
+    if (renewed) ++*converted;
   }
-  for (const catalog::Check& check : table->stored.checks()) {
+  if (HasOutdatedPartitionKey(*table))
+    COT_CO_TRY(co_await TryConversion(database, ConvertPartitionKey, entry, converted));
+  const bool awaits_words = !database->catalog()->has_postgres_words() &&
+                            MayGiveOtherResults(table->stored.query(), {.postgres_words = false});
+  if (IsOutdatedInlineView(*database->catalog(), *table) && !awaits_words)
+    COT_CO_TRY(co_await TryConversion(database, RefillInlineView, entry, converted));
+  co_return SqlStatus();
+}
+
+/// The second phase, which may take long.
+Task<SqlStatus> FillAndValidate(MigratedDatabase* database, Oid entry, std::uint64_t* converted) {
+  const TablePtr table = database->catalog()->Find(entry);
+  const DomainPtr domain = database->catalog()->FindDomain(entry);
+  if (table == nullptr && domain == nullptr) co_return SqlStatus();
+  // Without bindings, a definition cannot take the marks.
+  if (table != nullptr && HasUnboundDefinitions(table->stored)) co_return SqlStatus();
+  for (const catalog::Check& check : table != nullptr ? table->stored.checks() : domain->checks()) {
     if (!IsOutdated(table.get(), check)) continue;
-    COT_CO_TRY(co_await MigrateCheck(database, oid, check.oid()));
+    COT_CO_TRY(co_await MigrateCheck(database, entry, check.oid()));
+    ++*converted;
+  }
+  if (table == nullptr) co_return SqlStatus();
+  for (const catalog::Index& index : table->stored.indexes()) {
+    if (!IsBeingRebuilt(index)) continue;
+    COT_CO_TRY(co_await FillRenewedIndex(database, index.oid(), index.storage()));
     ++*converted;
   }
   const auto is_outdated = [&table](const catalog::Column& one) { return IsOutdated(*table, one); };
   if (std::ranges::any_of(table->stored.columns(), is_outdated))
-    COT_CO_TRY(co_await TryConversion(database, ConvertGeneratedColumns, oid, converted));
-  if (HasOutdatedPartitionKey(*table))
-    COT_CO_TRY(co_await TryConversion(database, ConvertPartitionKey, oid, converted));
-  if (IsOutdatedInlineView(*catalog, *table))
-    COT_CO_TRY(co_await TryConversion(database, RefillInlineView, oid, converted));
+    COT_CO_TRY(co_await TryConversion(database, ConvertGeneratedColumns, entry, converted));
   co_return SqlStatus();
 }
 
-Task<SqlStatus> MigrateEntry(MigratedDatabase* database, Oid entry, std::uint64_t* converted) {
-  COT_CO_ASSIGN(const bool bound, co_await BindOldNames(database, entry));
-  if (bound) ++*converted;
-  COT_CO_ASSIGN(const CatalogPtr catalog, co_await database->database().LatestCatalog());
-  if (const TablePtr table = catalog->Find(entry))
-    co_return co_await MigrateTable(database, catalog, table, converted);
-  const DomainPtr domain = catalog->FindDomain(entry);
-  if (domain == nullptr) co_return SqlStatus();
-  for (const catalog::Check& check : domain->checks()) {
-    if (!IsOutdated(nullptr, check)) continue;
-    COT_CO_TRY(co_await MigrateCheck(database, entry, check.oid()));
-    ++*converted;
+/// Where a pass is.
+struct DefinitionsCursor {
+  bool fills = false;       ///< it is in the second phase
+  bool was_locked = false;  ///< the phase has skipped a locked table, and is to be repeated
+  Oid last = 0;
+
+  static DefinitionsCursor FromText(std::string_view text) {
+    DefinitionsCursor out;
+    if (text.empty()) return out;
+    out.fills = text[0] == '1';
+    out.was_locked = text[1] == '1';
+    std::from_chars(text.data() + 2, text.data() + text.size(), out.last);
+    return out;
   }
-  co_return SqlStatus();
-}
+  std::string ToText() const { return fmt::format("{:d}{:d}{}", fills, was_locked, last); }
 
-/// A prepared transaction may stay for days, so its tables are left to a later pass.
-bool IsHeldByPrepared(const SqlStatus& done) { return !done && done.error().Is("55006"); }
+  /// One table must not hold up the others. A prepared transaction may stay for days, so its
+  /// tables are left to a later pass.
+  SqlStatus SkipIfHeld(SqlStatus done) {
+    if (done || done.error().Is("55006")) return {};
+    if (!done.error().Is("55P03")) return done;
+    was_locked = true;
+    return {};
+  }
+};
 
-Task<SqlResult<node::MigrationStep>> EndDefinitionsPass(MigratedDatabase* database) {
+Task<SqlResult<node::MigrationStep>> EndDefinitionsPhase(MigratedDatabase* database,
+                                                         DefinitionsCursor at) {
+  if (at.was_locked) {
+    co_await runtime::Sleep(database->database().world().executor(), kLockedTablePause);
+    co_return node::MigrationStep{.next = DefinitionsCursor{.fills = at.fills}.ToText()};
+  }
+  if (!at.fills) co_return node::MigrationStep{.next = DefinitionsCursor{.fills = true}.ToText()};
   COT_CO_ASSIGN(const std::vector<Row> rows,
                 co_await database->Query("SELECT count(*) FROM coterie_outdated_objects"));
   COT_ASSERT(rows.size() == 1);
@@ -237,26 +256,44 @@ Task<SqlStatus> CheckNoPreparedWriter(Definer* definer, Oid table) {
   co_return CheckNotPrepared(*definer->current().Find(table), prepared);
 }
 
+Task<SqlStatus> RefillInlineView(Definer* definer, Oid oid) {
+  const TablePtr view = definer->current().Find(oid);
+  if (view == nullptr || !IsOutdatedInlineView(definer->current(), *view)) co_return SqlStatus();
+  const TablePtr source = definer->current().Find(view->stored.source());
+  COT_CO_TRY(co_await CheckNoPreparedWriter(definer, source->oid()));
+  COT_CO_TRY(definer->CheckMayReadAll(source->stored));
+  const TableChange change{
+      .old = source->stored, .now = source->stored, .rebuilds = false, .verifies = true};
+  COT_CO_TRY(co_await KeepWritersOut(&definer->session(), &definer->work(), change));
+  catalog::Relation copy = view->stored;
+  COT_CO_TRY(co_await definer->PlaceAnew(&copy));
+  COT_CO_TRY(definer->Save(std::move(copy)));
+  definer->Show();
+  const UserSwitch owner(definer->session(), view->stored.security(), /*restricted=*/true);
+  co_return co_await definer->FillInlineView(oid);
+}
+
 Task<SqlResult<node::MigrationStep>> MigrateDefinitions(MigratedDatabase* database,
                                                         std::string from) {
   const CatalogPtr catalog = database->catalog();
-  if (!catalog->has_postgres_words()) {
+  DefinitionsCursor at = DefinitionsCursor::FromText(from);
+  if (!catalog->has_postgres_words() && !at.fills && at.last == 0) {
     const SqlStatus adopted = co_await database->Change(AdoptPostgresWords);
-    if (IsHeldByPrepared(adopted)) co_return co_await EndDefinitionsPass(database);
-    COT_CO_TRY(adopted);
-    co_return node::MigrationStep{.converted = 1, .next = "0"};
+    COT_CO_TRY(at.SkipIfHeld(adopted));
+    if (adopted) co_return node::MigrationStep{.converted = 1, .next = at.ToText()};
   }
-  Oid last = 0;
-  std::from_chars(from.data(), from.data() + from.size(), last);
-  const std::vector<Oid> entries = NextOldEntries(*catalog, last);
-  if (entries.empty() && last == 0) co_return node::MigrationStep();
-  if (entries.empty()) co_return co_await EndDefinitionsPass(database);
-  node::MigrationStep step{.next = std::to_string(entries.back())};
+  const std::vector<Oid> entries = NextOldEntries(*catalog, at.last);
+  if (entries.empty() && at.last == 0 && catalog->has_postgres_words())
+    co_return node::MigrationStep();
+  if (entries.empty()) co_return co_await EndDefinitionsPhase(database, at);
+  const auto convert = at.fills ? FillAndValidate : UnblockWriters;
+  std::uint64_t converted = 0;
   for (const Oid entry : entries) {
-    const SqlStatus done = co_await MigrateEntry(database, entry, &step.converted);
-    if (!IsHeldByPrepared(done)) COT_CO_TRY(done);
+    SqlStatus done = co_await convert(database, entry, &converted);
+    COT_CO_TRY(at.SkipIfHeld(std::move(done)));
   }
-  co_return step;
+  at.last = entries.back();
+  co_return node::MigrationStep{.converted = converted, .next = at.ToText()};
 }
 
 }  // namespace coterie::sql

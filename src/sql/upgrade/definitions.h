@@ -1,5 +1,6 @@
 #pragma once
 
+#include <cstdint>
 #include <string>
 
 #include "sql/define/definer.h"
@@ -18,6 +19,9 @@ bool IsPermanentFailure(const SqlError& error);
 /// Error: 55006, a prepared transaction has written the table by its present definition.
 runtime::Task<SqlStatus> CheckNoPreparedWriter(Definer* definer, Oid table);
 
+/// Computes the rows of an inline view again if it is outdated.
+runtime::Task<SqlStatus> RefillInlineView(Definer* definer, Oid oid);
+
 /// Gives a check, an index or a generated column the marks of today's rules.
 template <class Definition>
 void MarkCurrent(Definition* definition) {
@@ -31,8 +35,11 @@ void MarkCurrent(Definition* definition) {
 runtime::Task<SqlResult<bool>> BindOldNames(MigratedDatabase* database, Oid entry);
 
 // definition_indexes.cc
-/// Rebuilds the index if it needs that, and returns whether it did.
-runtime::Task<SqlResult<bool>> MigrateIndex(MigratedDatabase* database, Oid index);
+/// Rebuilds the index, or begins that, if it is old. Returns whether it was.
+runtime::Task<SqlResult<bool>> RenewOldIndex(MigratedDatabase* database, Oid index);
+/// Completes what that has begun. Requires: IsBeingRebuilt.
+runtime::Task<SqlStatus> FillRenewedIndex(MigratedDatabase* database, Oid index,
+                                          std::uint32_t storage);
 /// Gives the database PostgreSQL's word boundaries, and marks what has to be rebuilt for them.
 runtime::Task<SqlStatus> AdoptPostgresWords(Definer* definer);
 

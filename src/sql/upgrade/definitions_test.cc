@@ -68,6 +68,32 @@ TEST_F(DefinitionMigration, RebuildsIndexesWhileWritersWait) {
   db.database().host.request_migration = [] {};
 }
 
+// Claim: a locked table holds up no other.
+TEST_F(DefinitionMigration, ReturnsToALockedTable) {
+  Run("CREATE TABLE t (a text); CREATE INDEX i ON t ((a || 'x'));"
+      "CREATE TABLE other (a text); CREATE INDEX ON other ((a || 'x'))");
+  testing::AgeCatalog(db, 11);
+  const auto holder = db.Connect();
+  db.Ask(*holder, "BEGIN; TABLE t");
+  runtime::Scope pass;
+  pass.Spawn(RunPassAndForget(&db.database()));
+  Run("INSERT INTO other VALUES ('a')");
+  EXPECT_FALSE(pass.empty());
+  db.Ask(*holder, "COMMIT");
+  db.sim().RunFor(20s);
+  EXPECT_TRUE(pass.empty());
+  EXPECT_EQ(Listed(), "");
+}
+
+// Claim: a schema change does not make an index outdated within its own transaction.
+TEST_F(DefinitionMigration, LetsOldIndexesFollowNewTypes) {
+  Run("CREATE TYPE e AS ENUM ('x'); CREATE TABLE t (a text); CREATE INDEX ON t (lower(a))");
+  testing::AgeCatalog(db, 11);
+  testing::Migrate(db);
+  Run("BEGIN; ALTER TABLE t ADD b e; INSERT INTO t VALUES ('a', 'x');"
+      "ALTER TABLE t ALTER a TYPE name; DELETE FROM t; COMMIT");
+}
+
 // Claim: wherever a pass is cut off, queries are right and the next pass completes it.
 TEST(DefinitionMigrationKills, LeaveNothingHalfDone) {
   for (int steps = 1;; ++steps) {
