@@ -47,6 +47,7 @@ def metrics():
 def unknown_metrics(page):
     """Metrics that a page or a rule speaks of and no node shows, or not with that label."""
     known = {name: set(labels.split(",")) for _, name, labels, _ in families()}
+    known["coterie_outdated_objects"] = {""}  # a SQL table
     for name, labels in re.findall(r"\b((?:coterie|process)_[a-z_]+)(?:\{([^}]*)\})?", page):
         family = known.get(name) or known.get(re.sub(r"_(bucket|count|sum)$", "", name))
         if family is None:
