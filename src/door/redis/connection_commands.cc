@@ -411,9 +411,8 @@ bool Connection::BeginOnKeyspace(const Command& row, Words words, Reply& reply) 
   }
   if (cluster.redirected()) {
     if (Redirects(row, words, reply)) return false;
-    if (!queueing() && ClusterCommands::IsSentToEachMaster(cluster, context_)) {
+    if (!queueing() && ClusterCommands::IsSentToEachMaster(cluster, context_))
       executor = &door_.cluster;
-    }
   }
   if (tracking != nullptr && !door_.tracking.OnCommand(*this, row, words, reply)) {
     Refused(row);

@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "consensus/raft/configuration.h"
+#include "node/control/apply.h"
 #include "placement/map_tree.h"
 
 namespace coterie::node {

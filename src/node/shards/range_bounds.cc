@@ -61,7 +61,7 @@ runtime::Task<Result<txn::Reply>> RangeGroup::Govern(txn::Request request, Term 
     }
   }
   Decision closing = gate_.Close(std::move(request), Tick());
-  if (hands_over && closing.command.has_split()) {
+  if (closing.command.has_split()) {
     if (const auto handover = gate_.HandOver(closing.command)) {
       scope_.Spawn(Settle(WithHeadroom(handover->SerializeAsString()), term, /*write=*/0,
                           std::make_shared<Proposal>(world_.executor())));

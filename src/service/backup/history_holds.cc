@@ -141,7 +141,6 @@ runtime::Task<Status> HistoryHolds::Set(HistoryHold hold, Duration lease, Instan
 }
 
 runtime::Task<Status> HistoryHolds::Release(HistoryHold hold, Instant deadline) {
-  if (!IsActive()) co_return Ok();
   co_return co_await operators_.Set(hold.setting(), "", deadline);
 }
 
