@@ -171,7 +171,6 @@ class OrderedTest : public testing::Test {
     ordered::pack_new_collections = model == KeyModel::kPacked;
     node.Apply(kv::EncodeSwitchToRedisModel());
     ASSERT_TRUE(kv::HasRedisModel(node.store()));
-    if (model == KeyModel::kPacked) kv::UseResidentFormat(node.store());
     conversion_period = model == KeyModel::kConverting ? period : 0;
     if (conversion_period != 0) RestartConversion();
   }
