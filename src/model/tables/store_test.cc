@@ -45,7 +45,7 @@ struct TableReplica {
   void Sweep(const VersionVector& stable, std::uint64_t now_s, bool has_table = true) {
     placement::TableSchema schema{.revision = has_table ? 1u : 2u, .next_table = kTestTable + 1};
     if (has_table) schema.tables[kTestTable] = {};
-    while (store.Sweep(kTablesShard, {stable, schema, now_s, true}).value()) continue;
+    while (store.Sweep(kTablesShard, {stable, schema, now_s}).value()) continue;
   }
   std::map<std::string, std::string> Records() {
     std::map<std::string, std::string> records;
@@ -250,8 +250,7 @@ TEST(TableStore, ManyPassesLeaveExactlyTheLiveRecords) {
     NaiveTable model;
     std::uint64_t now_s = kStartSeconds;
     const auto step = [&] {
-      return replica.store
-          .Sweep(kTablesShard, {replica.store.Applied(kTablesShard), schema, now_s, true})
+      return replica.store.Sweep(kTablesShard, {replica.store.Applied(kTablesShard), schema, now_s})
           .value();
     };
     for (std::int64_t round = 1; round <= 20; ++round, now_s += 70) {
@@ -550,7 +549,7 @@ TEST(TableStore, AnExpiredCellLosesItsValueAndStaysForTheGracePeriod) {
   schema.tables[kTestTable] = {.grace_s = 1000};
   const auto bytes_after = [&](std::uint64_t seconds) {
     const Store::SweepOptions options{replica.store.Applied(kTablesShard), schema,
-                                      kStartSeconds + seconds, true};
+                                      kStartSeconds + seconds};
     while (replica.store.Sweep(kTablesShard, options).value()) continue;
     const auto records = replica.Records();
     return records.empty() ? 0 : records.begin()->second.size();
