@@ -210,7 +210,7 @@ def demo(directory, archive, user):
 def the_first_release_opens():
     with unpacked(VERSIONS[1]) as home:
         refused = checks.run(sys.argv[1], "start", "--config", str(home / "n1.toml"), "--data-dir", str(home / "n1"), user="")
-        claim("n1.toml:19: 'log_entries_kept' no longer exists" in " ".join(refused.split()), "a removed setting is named", refused)
+        claim("n1.toml:21: 'engine_cache_bytes' no longer exists" in " ".join(refused.split()), "a removed setting is named", refused)
         for configuration in home.glob("n?.toml"):
             configuration.write_text(re.sub(r"(?m)^(log_entries_kept|engine_\w+) = .*\n", "", configuration.read_text()))
         with nodes(home, "n1", "n2"):

@@ -15,7 +15,7 @@ from golden.loopback import isolate
 
 PROBES = "127.0.0.1:7073"
 # What the control group and the start of any node write.
-CONTROL_FILES = ("wal/", "shards/0/", "identity", "births", "node-key", "lock")
+CONTROL_FILES = ("wal/", "wal.end", "shards/0/", "identity", "births", "node-key", "lock")
 
 
 def refusal(url):
