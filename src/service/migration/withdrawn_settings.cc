@@ -2,14 +2,17 @@
 
 #include <optional>
 #include <string>
+#include <string_view>
 #include <utility>
 
+#include "base/contains.h"
 #include "base/feature.h"
 
 namespace coterie::node {
 namespace {
 
-constexpr const char* kWithdrawnClusterSettings[] = {"strict_grants"};
+/// Of the cluster, or of a keyspace.
+constexpr std::string_view kWithdrawnSettingNames[] = {"strict_grants", "redis_flushall"};
 constexpr Duration kSettingRemovalTimeout = 10s;
 
 std::optional<SettingName> FindWithdrawnSetting(const Directory& directory,
@@ -17,9 +20,9 @@ std::optional<SettingName> FindWithdrawnSetting(const Directory& directory,
   // The previous release obeys them, also after a rollback.
   if (!HasFeature(directory.map()->active_version, Feature::kWithdrawnSettings))
     return std::nullopt;
-  for (const char* const name : kWithdrawnClusterSettings) {
-    SettingName setting{.keyspace = "", .name = name};
-    if (operators.policy()->settings.contains(setting)) return setting;
+  const PolicyPtr policy = operators.policy();
+  for (const auto& [setting, value] : policy->settings) {
+    if (RangeContains(kWithdrawnSettingNames, setting.name)) return setting;
   }
   return std::nullopt;
 }
