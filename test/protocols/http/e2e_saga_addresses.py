@@ -26,7 +26,7 @@ def reported(demo):
 def an_old_definition_is_reported(demo):
     with tarfile.open(Path(__file__).with_name("saga_addresses.tar.gz")) as archive:
         archive.extractall(demo.path, filter="data")
-    does(demo, "backup", "restore", demo.path / "saved", "--keyspace", "sagas")
+    does(demo, "backup", "restore", demo.path / "saved", "--keyspace", "sagas", "--source-had-no-auth")
     apply(demo, "current", OLD["remote"])
     texts = wait_for("the notice is raised", lambda: reported(demo))
     claim(texts == ["definitions to apply again: remote"], "it names only the old definition with a remote address", texts)

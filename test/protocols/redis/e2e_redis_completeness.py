@@ -77,9 +77,9 @@ def flushall_empties_the_databases_of_redis(demo):
 
 
 def no_flush_erases_the_data_of_etcd(demo):
-    does(demo, "keyspace", "alter", "main", "--redis-database", 30)
+    does(demo, "keyspace", "alter", "main", "--redis-database", 99)
     client = connect(demo)
-    wait_for("main has its number", lambda: client("SELECT", 30) == "OK")
+    wait_for("main has its number", lambda: client("SELECT", 99) == "OK")
     client("SET", "kept", 1)
     for command in ("FLUSHDB", "FLUSHALL"):
         replies = [client(command), client("EVAL", f"return redis.call('{command}')", 0)]
