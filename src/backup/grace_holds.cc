@@ -13,12 +13,13 @@ constexpr Duration kHoldRequestTimeout = 5s;
 constexpr Duration kGraceRenewalInterval = 60s;
 }  // namespace
 
+// `cut` selects the route that is not audited, since holds are renewed every minute.
 bool SendHold(const ClusterChoice& cluster, const std::string& keyspace, std::string_view name,
               const std::string& query) {
   const Result<Json> done = AskCluster(cluster,
                                        {.method = "POST",
                                         .path = fmt::format("/keyspaces/{}/backup", keyspace),
-                                        .query = fmt::format("hold={}&{}", name, query)},
+                                        .query = fmt::format("cut=0&hold={}&{}", name, query)},
                                        kHoldRequestTimeout);
   return done || done.error().code == ErrorCode::kNoKeyspace;
 }

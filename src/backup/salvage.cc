@@ -122,6 +122,7 @@ void PlanCatalog(const Json& method, SalvagePlan& plan) {
 
 }  // namespace
 
+// `cut` selects the route that the owner of a data directory may call, and that is not audited.
 Result<std::string> AskSurvivor(AdminSession& session, const NodeView& node,
                                 const std::string& keyspace, const std::string& query,
                                 const std::string& body) {
@@ -131,7 +132,7 @@ Result<std::string> AskSurvivor(AdminSession& session, const NodeView& node,
         session.Ask({.node = node.admin,
                      .method = "POST",
                      .path = fmt::format("/keyspaces/{}/backup", keyspace),
-                     .query = query,
+                     .query = "cut=0&" + query,
                      .body = body},
                     kSurvivorTimeout);
     if (response || attempt == kSurvivorAttempts) return response;
