@@ -253,6 +253,7 @@ TEST(OldDefinitions, DoNotRoundInRecursiveQueries) {
         "SELECT n FROM r");
   });
   EXPECT_EQ(db.Ask("TABLE v").state, "42804");
+  EXPECT_TRUE(db.Ask("TABLE v").error.contains("has type whole"));
 }
 
 // Claim: a stored ROW() value gains the new fields of its type.

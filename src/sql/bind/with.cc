@@ -66,9 +66,9 @@ SqlStatus CheckRecursiveTypes(std::string_view name, const std::vector<Oid>& typ
                CommonType(std::vector<Oid>{types[i], step[i].type}, "UNION", &names));
     if (overall == types[i]) continue;
     SqlError error{.state = "42804"};
-    error.message = fmt::format(
+    error.message = names.WithNames(fmt::format(
         "recursive query \"{}\" column {} has type {} in non-recursive term but type {} overall",
-        name, i + 1, FormatType(types[i], -1), FormatType(overall, -1));
+        name, i + 1, FormatType(types[i], -1), FormatType(overall, -1)));
     error.hint = "Cast the non-recursive term to that type.";
     return std::unexpected(std::move(error));
   }
