@@ -7,12 +7,14 @@
 #include <string_view>
 #include <utility>
 
+#include "access/membership.h"
 #include "access/restore.h"
 #include "backup/cluster.h"
 #include "client/listed.h"
 #include "client/process.h"
 #include "node/host/join.h"
 #include "resilience/backoff.h"
+#include "sql/state/key_grants.h"
 
 namespace coterie::cli {
 namespace {
@@ -207,13 +209,16 @@ Result<std::string> RestoreUsers(const AccessRestore& restore) {
   return RestoredUsersText(done, (*restore.users)["passwords"].Bool());
 }
 
-Status RestoreDatabaseAccess(const ClusterChoice& cluster, const Json& users,
-                             const std::string& keyspace, bool narrow) {
+namespace {
+
+Status SendDatabaseAccess(const ClusterChoice& cluster, const Json& users,
+                          const std::string& keyspace, bool narrow, bool only_tables) {
   Json body = Json::Object();
   body.Set("do", "restore_database")
       .Set("copy", users["copy"])
       .Set("keyspace", keyspace)
-      .Set("narrow", narrow ? "yes" : "no");
+      .Set("narrow", narrow ? "yes" : "no")
+      .Set("only_tables", only_tables ? "yes" : "no");
   const auto send = [&]() -> Status {
     COT_ASSIGN(const Json done,
                AskCluster(cluster, {.method = "POST", .path = "/users", .body = body.ToText()},
@@ -228,6 +233,35 @@ Status RestoreDatabaseAccess(const ClusterChoice& cluster, const Json& users,
                      fmt::format("Keyspace '{}' is restored, but may lack its owner and "
                                  "privileges. Run the command again. {}",
                                  keyspace, sent.error().message));
+}
+
+}  // namespace
+
+Status RestoreDatabaseAccess(const ClusterChoice& cluster, const Json& users,
+                             const std::string& keyspace, bool narrow) {
+  return SendDatabaseAccess(cluster, users, keyspace, narrow, /*only_tables=*/false);
+}
+
+Status RestoreOldTableGrants(const ClusterChoice& cluster, const Json& users,
+                             const std::string& keyspace) {
+  if (users.IsNull()) return Ok();
+  COT_ASSIGN(const access::Users saved, SavedUsers(users));
+  const auto is_on_table = [&keyspace](const access::Grant& grant) {
+    return grant.keyspace == keyspace && sql::IsSqlOnlyGrant(grant) &&
+           grant != sql::ConnectGrant(keyspace) && grant != sql::GuestGrant(keyspace);
+  };
+  const auto has_any = [&is_on_table](const access::Principal& one) {
+    return std::ranges::any_of(one.grants(), is_on_table);
+  };
+  if (std::ranges::none_of(access::AllPrincipals(saved), has_any)) return Ok();
+  const Status sent =
+      SendDatabaseAccess(cluster, users, keyspace, /*narrow=*/false, /*only_tables=*/true);
+  if (sent || sent.error().code != ErrorCode::kPermissionDenied) return sent;
+  fmt::print(stderr,
+             "Warning: {}: its grants on tables are among the backup's users. Only an "
+             "administrator of the cluster can restore them.\n",
+             keyspace);
+  return Ok();
 }
 
 }  // namespace coterie::cli

@@ -40,5 +40,9 @@ Result<std::string> RestoreUsers(const AccessRestore& restore);
 /// once the earlier data is gone.
 Status RestoreDatabaseAccess(const ClusterChoice& cluster, const Json& users,
                              const std::string& keyspace, bool narrow);
+/// After a database was restored in place without the users: the grants on its tables that a backup
+/// from before their migration has among its `users`, which may be null.
+Status RestoreOldTableGrants(const ClusterChoice& cluster, const Json& users,
+                             const std::string& keyspace);
 
 }  // namespace coterie::cli

@@ -101,30 +101,36 @@ def the_job_stores_acls():
 def a_restore_of_users_undoes_no_revoke():
     with migrated() as home:
         sql("REVOKE SELECT ON bill FROM reader")
-        restore(home, "backup", "--users", "--replace")
+        for name in ("reader", "clerk"):  # a restore leaves existing users alone
+            coterie("user", "remove", name)
+        restore(home, "backup", "--users")
         check_access("with the old users", ALLOWED | {"TABLE bill": "member"})
         claim(not tables_of_key_grants(), "their grants are converted again", tables_of_key_grants())
 
 
-def an_old_database_comes_back_with_its_users():
+def an_old_database_comes_back_with_its_grants():
     with migrated() as home:
-        restore(home, "backup", "--keyspace", "postgres", "--users", "--replace")
-        check_access("with the old database")
-        claim(not tables_of_key_grants(), "its grants are converted again", tables_of_key_grants())
+        for options in ((), ("--users",)):
+            restore(home, "backup", "--keyspace", "postgres", "--replace", *options)
+            check_access(f"with the old database and {options}")
+            claim(not tables_of_key_grants(), "its grants are converted again", tables_of_key_grants())
 
 
 def users_may_be_restored_after_their_database():
     with migrated() as home:
+        for name in ("reader", "clerk"):
+            coterie("user", "remove", name)
         restore(home, "backup", "--keyspace", "postgres", "--replace")
-        restore(home, "backup", "--users", "--replace")
+        restore(home, "backup", "--users")
         check_access("after both")
 
 
 def the_past_stays_readable():
     with migrated() as home:
+        coterie("user", "remove", "reader")
         restore(home, "backup", "--keyspace", "postgres", "--replace")
         before = sql("SELECT clock_timestamp()")
-        restore(home, "backup", "--users", "--replace")
+        restore(home, "backup", "--users")
         sql("GRANT SELECT ON bill TO caller")
         past = f"SET coterie.as_of = '{before}'; SELECT count(*) FROM bill"
         claim(sql(past, user="reader") == "2", "a converted grant counts for times before its entry")
@@ -145,5 +151,5 @@ def access_stays_during_the_migration():
 if __name__ == "__main__":
     isolate()
     signal.signal(signal.SIGTERM, lambda *_: sys.exit(1))
-    main(the_job_stores_acls, a_restore_of_users_undoes_no_revoke, an_old_database_comes_back_with_its_users,
+    main(the_job_stores_acls, a_restore_of_users_undoes_no_revoke, an_old_database_comes_back_with_its_grants,
          users_may_be_restored_after_their_database, the_past_stays_readable, access_stays_during_the_migration)

@@ -254,6 +254,8 @@ Result<Json> RestoreData(const BackupOptions& options, AdminSession& session, Op
     if (!done && !restored.items().empty()) done.error().outcome = Outcome::kUnknown;
     if (!done) return std::unexpected(done.error());
     COT_TRY(restore_access(/*narrow=*/false));
+    if (users.IsNull() && to == from->name && selected.empty())
+      COT_TRY(RestoreOldTableGrants(options.cluster, backup.manifest.users, to));
     if (options.format == OutputFormat::kText) {
       fmt::print("{}", *done);
     } else if (!selected.empty()) {

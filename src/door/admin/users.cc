@@ -243,9 +243,24 @@ void CopyDatabaseAccess(const Users& from, const std::string& database, bool nar
       }
     }
     if (!saved || narrow) continue;
-    // An old catalog needs its grants on tables, which the migration has since removed.
+    // An old catalog has no ACL entries for the grants on its tables.
     for (const access::Grant& grant : saved->grants()) {
       if (grant.keyspace == database && sql::IsSqlOnlyGrant(grant))
+        std::ignore = access::AddGrant(users, holder, grant);
+    }
+  }
+}
+
+/// An old catalog needs its grants on tables, which the migration has since replaced by GuestGrant.
+/// They would also let a role connect, so only a role that still has that grant gets them.
+void CopyOldTableGrants(const Users& from, const std::string& database, Users& users) {
+  for (const access::Principal& one : AllPrincipals(users)) {
+    const std::optional<access::Principal> saved = FindPrincipal(from, one.id());
+    if (!saved || !std::ranges::contains(one.grants(), sql::GuestGrant(database))) continue;
+    const access::Holder holder{.role = one.role != nullptr, .name = std::string(one.name)};
+    for (const access::Grant& grant : saved->grants()) {
+      if (grant.keyspace == database && sql::IsSqlOnlyGrant(grant) &&
+          grant != sql::ConnectGrant(database))
         std::ignore = access::AddGrant(users, holder, grant);
     }
   }
@@ -269,7 +284,7 @@ void PrepareDatabaseAccess(const Call& call, const Users& before, const Users& f
 }
 
 /// A restore sends it with "narrow" before clients can see the data of "keyspace", and without
-/// once the earlier data is gone.
+/// once the earlier data is gone. One that leaves the users alone sends "only_tables".
 AsyncResponse RestoreDatabaseAccess(Call* call, Texts texts) {
   COT_CO_ASSIGN(const Users from, CopiedUsersIn(texts));
   const std::string keyspace = Get(texts, "keyspace");
@@ -277,7 +292,11 @@ AsyncResponse RestoreDatabaseAccess(Call* call, Texts texts) {
   bool changed = false;
   const auto copy = [&](Users& users) -> Status {
     const Users before = users;
-    CopyDatabaseAccess(from, keyspace, Get(texts, "narrow") == "yes", users);
+    if (Get(texts, "only_tables") == "yes") {
+      CopyOldTableGrants(from, keyspace, users);
+    } else {
+      CopyDatabaseAccess(from, keyspace, Get(texts, "narrow") == "yes", users);
+    }
     changed = users != before;
     return Ok();
   };
