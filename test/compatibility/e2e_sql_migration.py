@@ -24,9 +24,16 @@ CALLERS = {"held.secret()": {"everything"}, "sales.secret()": {"caller"}, "tools
 GUARDED = {f"function {name}" for name in (*CALLERS, "private.secret()", "mixed.secret()")}
 AMCHECK = r"""
 CREATE EXTENSION IF NOT EXISTS amcheck;
-SELECT format('SELECT bt_index_check(%L, heapallindexed => true)', indexrelid::regclass)
+SELECT format('SELECT %1$L, bt_index_check(%1$L, heapallindexed => true)', indexrelid::regclass)
 FROM pg_index JOIN pg_class c ON c.oid = indexrelid JOIN pg_am a ON a.oid = relam
 WHERE amname = 'btree' AND relkind = 'i' AND indisvalid AND c.oid >= 16384 \gexec
+"""
+# Their stored values or partitions follow an old rule, and a restore computes them again.
+UNCONVERTED_TABLES = """
+SET search_path = '';
+WITH listed AS (SELECT format('%I.%I', schemaname, objectname)::regclass root FROM coterie_outdated_objects
+                WHERE reason = 'not converted' AND kind IN ('generated column', 'partition key'))
+SELECT root FROM listed UNION SELECT inhrelid::regclass FROM pg_inherits JOIN listed ON inhparent = root
 """
 
 
@@ -50,7 +57,10 @@ def is_intended(database, before, name, role, lost, gained):
             database,
         )
         return bool({"insert", "insert-column", "update"} & set(before.get(f"table {table}", {}).get(role, "").split()))
-    # This is no part of the migration: beside policies, a grant on the keyspace gives only the rows (docs/use/sql-privileges.md).
+    # The rest is no part of the migration (docs/use/sql-privileges.md). PUBLIC's default CONNECT counts only for roles created later.
+    if (name, role) == ("database", "public"):
+        return (lost, gained) == (set(), {"connect"})
+    # Beside policies, a grant on the keyspace gives only the rows.
     has_policies = sql("SELECT bool_or(relrowsecurity) FROM pg_class", database) == "t"
     return not gained and lost <= {"truncate", "references", "trigger"} and has_policies and role in keyspace_holders(database)
 
@@ -76,12 +86,16 @@ def definitions(database):
 
 def a_dump_restores_to_the_same(database):
     copy = f"{database}_copy"
-    sql(f'CREATE DATABASE "{copy}"')
-    run(*psql(copy), stdin=run("pg_dump", "-h", HOST, database))
+    options = re.search(r"CREATE DATABASE \S+ (.*);", run("pg_dump", "-h", HOST, "--create", "--schema-only", database).decode())[1]
+    sql(f'CREATE DATABASE "{copy}" {options}')
+    run(*psql(copy), stdin=run("pg_dump", "-h", HOST, "--load-via-partition-root", database))
     different = definitions(database) ^ definitions(copy)
     claim(not different, f"the copy of {database} has the same definitions", *different)
     original, restored = sql_state.observe(database), sql_state.observe(copy)
-    claim(original["rows"] == restored["rows"], "and the same rows", original["rows"].items() ^ restored["rows"].items())
+    changed = {table for table, _ in original["rows"].items() ^ restored["rows"].items()}
+    claim(changed <= set(sql(UNCONVERTED_TABLES, database).split()), "and the same rows", changed)
+    counts = [sum(int(one.split("|")[0]) for one in state["rows"].values()) for state in (original, restored)]
+    claim(counts[0] == counts[1], "and as many", counts)
     # A dump has neither the grants on the keyspace nor those on the database. And it closes a schema that is still open.
     holders = keyspace_holders(database)
     still_open = sql("SELECT 'schema ' || objectname || '.' FROM coterie_outdated_objects WHERE reason = 'open schema'", database)
@@ -93,6 +107,12 @@ def a_dump_restores_to_the_same(database):
     claim(dumped(original) == dumped(restored), "and the same privileges", *sorted(dumped(original) ^ dumped(restored)))
 
 
+def check_indexes(database):
+    checked = sql(AMCHECK, database).splitlines()
+    keys = "SELECT count(*) FROM pg_index JOIN pg_class c ON c.oid = indrelid WHERE indisprimary AND relkind = 'r' AND c.oid >= 16384"
+    claim(len(checked) >= int(sql(keys, database)), "amcheck has read the indexes", checked)
+
+
 def recorded_databases(sample):
     return sql_state.recorded()[sample.name]["databases"] if sample.has_sql else {}
 
@@ -101,11 +121,16 @@ def pending(sample, node_count):
     return [one for node in range(1, node_count + 1) for one in sample.status(node)["migrations"]]
 
 
+def wait_for_sql(sample):
+    """A job is listed only once its keyspace has a leader."""
+    for database in recorded_databases(sample):
+        wait_for(f"{database} is served", partial(sql, "SELECT count(*) FROM pg_namespace", database))
+
+
 def wait_for_migrations(sample, node_count):
     # The newest version needs every node.
     sample.wait_for_version(NEWEST if node_count == sample.node_count else NEWEST - 1, node_count)
-    for database in recorded_databases(sample):  # a job is listed only once its keyspace has a leader
-        wait_for(f"{database} is served", partial(sql, "SELECT count(*) FROM pg_namespace", database))
+    wait_for_sql(sample)
     wait_for("the migrations end", lambda: not pending(sample, node_count), evidence=lambda: pending(sample, node_count))
 
 
@@ -114,7 +139,7 @@ def check_migrated(when, sample, node_count):
     for database, recorded in recorded_databases(sample).items():
         compare(when, database, recorded)
         a_dump_restores_to_the_same(database)
-        sql(AMCHECK, database)
+        check_indexes(database)
 
 
 def migrates(sample):
@@ -124,18 +149,20 @@ def migrates(sample):
 
 def run_until_step(sample, steps):
     """Returns when the job has been seen to advance that often, or has nothing left to do."""
-    seen = set()
+    seen = []
 
     def has_advanced():
         # A step can take less time than wait_for's pause.
         while now := pending(sample, sample.node_count):
-            seen.update((one["keyspace"], one["migration"], one["converted"]) for one in now)
+            if now not in seen:
+                seen.append(now)
             if len(seen) >= steps:
                 return True
-        return all(sql("SELECT count(*) FROM pg_namespace", name) for name in recorded_databases(sample))
+        wait_for_sql(sample)
+        return not pending(sample, sample.node_count)
 
     wait_for("the job advances", has_advanced)
-    print(f"{sample.name}: killed at step {steps}, after {sorted(seen)}", flush=True)
+    print(f"{sample.name}: killed after {len(seen)} of {steps} steps, at {seen[-1:]}", flush=True)
 
 
 def survives_kills(sample):
@@ -143,7 +170,7 @@ def survives_kills(sample):
     with unpacked(sample.path) as home:
         for _ in range(KILLS):
             with sample.running(home, sample.node_count, knob_seed=draw.randrange(1, 1000)):  # small steps
-                run_until_step(sample, draw.randrange(1, 8))
+                run_until_step(sample, draw.randrange(1, 13))
         with sample.running(home, sample.node_count):
             check_migrated(f"after the kills of seed {SEED}", sample, sample.node_count)
 
@@ -162,11 +189,12 @@ def migrates_a_restored_table(sample):
         wait_for_migrations(sample, sample.node_count)
         compare("after the restore of a table", "postgres", both)
         a_dump_restores_to_the_same("postgres")
-        sql(AMCHECK)
+        check_indexes("postgres")
 
 
 def every_archive_is_a_sample():
     stored = {path.name.removesuffix(".tar.xz") for path in FOLDER.glob("*.tar.xz")}
+    stored.remove("v11-held")  # it opens only on request, which e2e_old_format.py checks
     claim(stored == SAMPLES.keys(), "golden/samples.py lists every archive", stored ^ SAMPLES.keys())
     missing = {name for name, sample in SAMPLES.items() if sample.has_sql} - sql_state.recorded().keys()
     claim(not missing, "golden/add_sql_state.py was run with the released binary", missing)
