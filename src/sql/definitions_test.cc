@@ -234,6 +234,7 @@ TEST(Definitions, AreRefusedAsInPostgres) {
       {"CREATE INDEX ON t (n array_ops)", "42804"},
       {"CREATE INDEX ON t ((s::json) json_ops)", "42704"},
       {"CREATE INDEX ON t (lower(s) COLLATE \"C\" varchar_pattern_ops)", ""},
+      {"SELECT get_bit('101', 0)", "42725"},
       {"COMMENT ON TABLE i IS 'x'", "42809"},
       {"COMMENT ON VIEW i IS 'x'", "42809"},
       {"COMMENT ON MATERIALIZED VIEW i IS 'x'", ""}};

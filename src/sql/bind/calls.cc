@@ -54,10 +54,9 @@ SqlResult<ExprPtr> Binder::BindFunction(std::string_view name, Exprs arguments, 
   if (auto of_catalog = ResolveCatalogSetFunction(name, types)) call = std::move(*of_catalog);
   if (!call) return std::unexpected(At(std::move(call.error()), location));
   if (name == "get_bit" && types[0] == type_oid::kUnknown && !IsStoredText()) {
-    session_.Notice("WARNING", {.state = "01000",
-                                .message = "the untyped argument of get_bit is read as bytea",
-                                .detail = "PostgreSQL reads it as a bit string.",
-                                .hint = "Cast it to bytea or to bit varying."});
+    // PostgreSQL reads it as a bit string, and stored definitions mean a bytea.
+    return Refuse("42725", "the first argument of get_bit needs a cast to bit varying or to bytea",
+                  location);
   }
   if (call->cast && IsComposite(types[0]))
     return Refuse("42883", fmt::format("function {}(record) does not exist", name), location);
