@@ -339,11 +339,10 @@ Result<bool> TableService::Sweep(ShardId shard) {
   if (state_.host.control.IsBeingRestored(slot->keyspace)) return false;
   if (storage::StallOf(state_.world) == storage::WriteStall::kStop) return false;
   const placement::ClusterMapPtr map = state_.host.control.map();
-  return state_.tables.Sweep(
-      shard, {.stable = slot->stable,
-              .schema = SchemaOf(*slot, *map),
-              .now_s = clock::MiddleMs(state_.Turn()) / 1000,
-              .end = EndOfHalf(*slot)});
+  return state_.tables.Sweep(shard, {.stable = slot->stable,
+                                     .schema = SchemaOf(*slot, *map),
+                                     .now_s = clock::MiddleMs(state_.Turn()) / 1000,
+                                     .end = EndOfHalf(*slot)});
 }
 
 Task<Result<runtime::JobStep>> TableService::SweepStep() {

@@ -38,9 +38,13 @@ def transact(demo, node, *operations):
 
 
 def connect(demo, node, keyspace="bank"):
-    """A Redis client of the keyspace."""
-    number = next(one for one in demo.coterie("keyspace", "list", "--output", "json").json()
-                  if one["name"] == keyspace)["redis_database"]
+    """A Redis client of the keyspace, which gets a database number if it has none."""
+    numbers = {one["name"]: one["redis_database"] for one in demo.coterie("keyspace", "list", "--output", "json").json()}
+    number = numbers[keyspace]
+    if number is None:
+        number = max(filter(None, numbers.values())) + 1
+        altered = demo.coterie("keyspace", "alter", keyspace, "--redis-database", number)
+        claim(altered.code == 0, f"{keyspace} gets a Redis database", altered)
     return plain_redis(host=demo.nodes[node]["address"], port=6379, db=number, socket_timeout=60, decode_responses=True)
 
 

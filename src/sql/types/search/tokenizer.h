@@ -6,7 +6,6 @@
 #include <span>
 #include <string_view>
 
-
 namespace coterie::sql::fts {
 
 /// The token types of PostgreSQL's default parser, with its numbers [PG15 §12.5].
