@@ -16,6 +16,7 @@
 #include "node/control/operator_control.h"
 #include "node/control/records.h"
 #include "node/control/version_hold.h"
+#include "node/host/join.h"
 #include "node/testing/control_sim.h"
 #include "storage/engine_home.h"
 #include "storage/engine_incremental.h"
@@ -34,6 +35,9 @@ runtime::Task<Status> EditStoredData(runtime::World* world, std::string dir, Sto
   COT_CO_TRY(records.Load(*engine, kNewestVersion));
   ControlData data = records.data();
   edit(data);
+  COT_CO_ASSIGN(placement::ClusterMap book, co_await ReadBook(world->disk(), dir));
+  book.active_version = data.map.active_version;
+  if (book.version != 0) COT_CO_TRY(co_await WriteBook(world->disk(), dir, std::move(book)));
   storage::Batch batch;
   records.Write(data, batch);
   COT_CO_TRY(engine->Write(std::move(batch)));
