@@ -8,6 +8,7 @@
 
 #include "base/knob.h"
 #include "base/random.h"
+#include "base/testing/test_selection.h"
 #include "model/kv/clear.h"
 #include "model/kv/key_cache.h"
 #include "model/kv/mutants.h"
@@ -552,17 +553,17 @@ TEST(RedisModelProperty, PatchesAreAppliedOnceAcrossCrashes) {
   EXPECT_EQ(FirstRedisModelDifference(60, /*patches=*/true), "");
 }
 
+// A mutant may break an assertion of the store before a comparison sees it.
 TEST(RedisModelProperty, MutantsDie) {
+  const TestSelection tests{{"model/kv/redis_property_test.cc"}, "RedisModelProperty.AgreesWith*"};
   for (const Mutant mutant :
        {Mutant::kAbsorbPinned, Mutant::kAbsorbCheckpointed, Mutant::kKeepOrphans,
         Mutant::kPurgeEarly, Mutant::kForgetStoredDeleted, Mutant::kIgnorePredecessor,
         Mutant::kForgetDeletions, Mutant::kStayComplete, Mutant::kLoadPastEviction,
         Mutant::kKeepOldVersion, Mutant::kKeepUnversioned, Mutant::kOverwritePinned,
         Mutant::kOverwriteUnpurged, Mutant::kClearPinned, Mutant::kForgetCleared}) {
-    active_mutant = mutant;
-    EXPECT_NE(FirstRedisModelDifference(60), "") << static_cast<int>(mutant) << " survives";
+    EXPECT_TRUE(Detects(tests, active_mutant, mutant)) << static_cast<int>(mutant) << " survives";
   }
-  active_mutant = Mutant::kNone;
 }
 
 }  // namespace

@@ -313,13 +313,16 @@ TEST(TopologySim, AllDataSpreadsToNewDataCenters) {
     EXPECT_EQ(cluster.Lose(location).size(), kSurvivingKeyspaces.size()) << location;
 }
 
-// The metadata spreads over the data centers, but three of five fragments lie in the first one.
+// The metadata spreads over the data centers, but some chunks have only a copy in the first one.
 TEST(TopologySim, TheVerdictCoversChunksThatCannotSpread) {
   SurvivingCluster cluster(1, {"11123", "12345"}, 5);
   cluster.Must(1, SurvivingCluster::kS3Port,
-               {"PUT", "/wide", "", {{"x-amz-coterie-redundancy", "rs-3-2"}}});
-  cluster.Must(1, SurvivingCluster::kS3Port,
-               {.method = "PUT", .path = "/wide/object", .body = std::string(66'000, 'x')});
+               {"PUT", "/single", "", {{"x-amz-coterie-redundancy", "replicas-1"}}});
+  for (int i = 0; i < 8; ++i) {
+    cluster.Must(
+        1, SurvivingCluster::kS3Port,
+        {.method = "PUT", .path = fmt::format("/single/{}", i), .body = std::string(66'000, 'x')});
+  }
   const std::set<std::string_view> survivors = cluster.Lose("dc1");
   EXPECT_TRUE(survivors.contains("ranges"));
   EXPECT_FALSE(survivors.contains("coterie-files"));
