@@ -71,7 +71,8 @@ TEST_F(RedisMemory, LargeRequestsWaitAndAreRefusedInStep) {
   EXPECT_EQ(client.Take(), "+OK");
 }
 
-// A read whose reply exceeds the budget is refused. So is a write on Raft, before it takes effect.
+// A read whose reply exceeds the budget is refused. On Raft it first waits 30 s for memory, and so
+// does a write, which then has no effect.
 TEST_F(RedisMemory, LargeRepliesAreRefusedWithoutEffect) {
   Client cells(world, NodeId(1));
   Client raft(world, NodeId(1));
@@ -80,8 +81,11 @@ TEST_F(RedisMemory, LargeRepliesAreRefusedWithoutEffect) {
   ASSERT_EQ(raft.Ask({"SET", "k", value}), "+OK");
   runtime::Reservation other = FillBudget();
   EXPECT_TRUE(IsRefusal(cells.Ask("GET k")));
-  EXPECT_TRUE(IsRefusal(raft.Ask("GET k")));
-  EXPECT_TRUE(IsRefusal(raft.Ask("GETDEL k")));
+  for (const char* line : {"GET k", "GETDEL k"}) {
+    EXPECT_EQ(raft.Ask(line), "(none)") << line;
+    raft.Run(31s);
+    EXPECT_TRUE(IsRefusal(raft.Take())) << line;
+  }
   EXPECT_EQ(raft.Ask("STRLEN k"), ":600000");
   other.Resize(0);
   EXPECT_EQ(raft.Ask("GETDEL k").size(), value.size() + 2);
