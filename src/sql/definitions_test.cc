@@ -254,7 +254,7 @@ TEST(OldDefinitions, DoNotRoundInRecursiveQueries) {
         "SELECT n FROM r");
   });
   EXPECT_EQ(db.Ask("TABLE v").state, "42804");
-  EXPECT_TRUE(db.Ask("TABLE v").error.contains("has type whole"));
+  EXPECT_TRUE(db.Ask("TABLE v").error.contains("has type public.whole"));
 }
 
 // Claim: a stored ROW() value gains the new fields of its type.
