@@ -386,9 +386,9 @@ TEST_F(TwoNodes, SilentNodesAreNotCounted) {
   EXPECT_EQ(publisher.Ask("PUBLISH c two"), ":1");  // at once
   machine(1).transport.Heal();
   publisher.Run(ClusterSubscribers::kPause + 5s);
-  EXPECT_TRUE(far.closed()) << "it has missed messages";
-  Client again(world, NodeId(2));
-  again.Ask("SUBSCRIBE c");
+  EXPECT_TRUE(far.closed());  // it has missed two messages
+  Client reconnected(world, NodeId(2));
+  reconnected.Ask("SUBSCRIBE c");
   EXPECT_EQ(publisher.Ask("PUBLISH c three"), ":2");
 }
 

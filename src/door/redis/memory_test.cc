@@ -71,8 +71,8 @@ TEST_F(RedisMemory, LargeRequestsWaitAndAreRefusedInStep) {
   EXPECT_EQ(client.Take(), "+OK");
 }
 
-// A read whose reply exceeds the budget is refused. On Raft it first waits 30 s for memory, and so
-// does a write, which then has no effect.
+// A read whose reply exceeds the budget is refused. On Raft a command first waits for memory, and a
+// write is refused before it takes effect.
 TEST_F(RedisMemory, LargeRepliesAreRefusedWithoutEffect) {
   Client cells(world, NodeId(1));
   Client raft(world, NodeId(1));
@@ -81,14 +81,16 @@ TEST_F(RedisMemory, LargeRepliesAreRefusedWithoutEffect) {
   ASSERT_EQ(raft.Ask({"SET", "k", value}), "+OK");
   runtime::Reservation other = FillBudget();
   EXPECT_TRUE(IsRefusal(cells.Ask("GET k")));
-  for (const char* line : {"GET k", "GETDEL k"}) {
-    EXPECT_EQ(raft.Ask(line), "(none)") << line;
-    raft.Run(31s);
-    EXPECT_TRUE(IsRefusal(raft.Take())) << line;
+  for (const char* command : {"GET k", "GETDEL k"}) {
+    EXPECT_EQ(raft.Ask(command), "(none)") << command;
+    raft.Run(31s);  // the queue has not moved for 30 s
+    EXPECT_TRUE(IsRefusal(raft.Take())) << command;
   }
   EXPECT_EQ(raft.Ask("STRLEN k"), ":600000");
+  EXPECT_EQ(raft.Ask("GETDEL k"), "(none)");
   other.Resize(0);
-  EXPECT_EQ(raft.Ask("GETDEL k").size(), value.size() + 2);
+  raft.Run(100ms);
+  EXPECT_EQ(raft.Take().size(), value.size() + 2);
 }
 
 // A transaction that outgrows the budget is discarded as a whole.
