@@ -165,11 +165,14 @@ Task<Status> WriteClicks(Served* served) {
 }
 
 Task<Result<bool>> StreamsComeBack(Node* node) {
+  constexpr Duration kSegmentCommit = 1s;  // until then, new batches are read from memory
   Served served(*node);
   COT_CO_TRY(co_await MakeKeyspace(&served, "copy", keyspace::Partition::kByStream));
   COT_CO_TRY(co_await WriteClicks(&served));
+  co_await runtime::Sleep(node->world().executor(), kSegmentCommit);
   COT_CO_ASSIGN(const Copy copy, co_await CopyOut(&served, {.keyspace = "streams"}));
   COT_CO_TRY(co_await CopyIn(&served, "copy", "copy.", &copy));
+  co_await runtime::Sleep(node->world().executor(), kSegmentCommit);
 
   COT_CO_ASSIGN(const Records was, co_await Read(&served, {"clicks", 0}, 10));
   COT_CO_ASSIGN(Records is, co_await Read(&served, {"copy.clicks", 0}, 10));
