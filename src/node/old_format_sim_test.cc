@@ -35,9 +35,12 @@ runtime::Task<Status> EditStoredData(runtime::World* world, std::string dir, Sto
   COT_CO_TRY(records.Load(*engine, kNewestVersion));
   ControlData data = records.data();
   edit(data);
+  // A node that has joined also believes its address book, which is an earlier copy of the map.
   COT_CO_ASSIGN(placement::ClusterMap book, co_await ReadBook(world->disk(), dir));
-  book.active_version = data.map.active_version;
-  if (book.version != 0) COT_CO_TRY(co_await WriteBook(world->disk(), dir, std::move(book)));
+  if (book.active_version > data.map.active_version) {
+    book.active_version = data.map.active_version;
+    COT_CO_TRY(co_await WriteBook(world->disk(), dir, std::move(book)));
+  }
   storage::Batch batch;
   records.Write(data, batch);
   COT_CO_TRY(engine->Write(std::move(batch)));
@@ -203,7 +206,9 @@ TEST_P(OldFormatSim, TheRaiseSurvivesPowerCuts) {
 TEST_P(OldFormatSim, AMapFollowerLearnsOfTheRaise) {
   Prepare(kOldVersion, /*held=*/false, /*nodes=*/8, /*large=*/true);
   const std::vector<NodeId> started = Sim::Ids({1, 2, 3, 4, 8});
-  for (const NodeId id : started) cluster_.Start(id);
+  for (const NodeId id : Sim::Ids({4, 8})) cluster_.Start(id);
+  ExpectWaiting(Sim::Ids({4, 8}));
+  for (const NodeId id : Sim::Ids({1, 2, 3})) cluster_.Start(id);
   ASSERT_TRUE(Serve(started, kPreviousVersion));
   EXPECT_FALSE(cluster_.node(NodeId(8))->serves_main());
 }
