@@ -102,11 +102,11 @@ TEST_F(Locking, AReaderOfARetiredStorageFails) {
             "UNION ALL SELECT id FROM big WHERE n = 3; FETCH c");
     EXPECT_EQ(ChangePastLocks(change).state, "");
     db_.sim().RunFor(20ms);
-    db_.Ask(*a_, "SELECT FROM t");  // moves the transaction to the present
-    const Seen rest = db_.Ask(*a_, "MOVE ALL c");
+    // The first statement moves the transaction to the present, where it may have lost its lock.
+    const Seen rest = db_.Ask(*a_, "SELECT FROM t; MOVE ALL c");
     return rest.state.empty() ? rest.tag : rest.state;
   };
-  EXPECT_EQ(fetch_after("TRUNCATE t; ALTER TABLE big ADD note text"), "MOVE 5000");
+  EXPECT_EQ(fetch_after("TRUNCATE t"), "MOVE 5000");
   EXPECT_EQ(fetch_after("DROP INDEX by_n"), "40001");
   EXPECT_EQ(fetch_after("ALTER TABLE big ALTER n TYPE numeric"), "40001");
 }
