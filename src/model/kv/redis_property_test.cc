@@ -358,6 +358,7 @@ class RedisModelRun {
         if (random_.Chance(0.5)) COT_TRY(engine_.Land());
         engine_.Crash();
         COT_TRY(Open());
+        COT_TRY(RequireNoOrphans());
       }
       COT_TRY(CompareReads());
     }
@@ -376,6 +377,14 @@ class RedisModelRun {
     options.apply_records_max = random_.Chance(0.8) ? 100 : 0;
     store_ = std::make_unique<Store>(executor_, options);
     return store_->Load(engine_);
+  }
+  /// After a restart, only a paused command may have versions above the revision, at the next one.
+  Status RequireNoOrphans() const {
+    const auto is_orphan = [this](const auto& stored) {
+      const auto name = layout::ParseKeyRecord(stored.first);
+      return name && name->revision > store_->revision() + 1;
+    };
+    return Require(std::ranges::none_of(engine_.content(), is_orphan), "an orphaned version");
   }
   std::size_t DrawCapacity() { return random_.Chance(0.5) ? random_.Below(40'000) : 1 << 20; }
   Status ChangeMemory() {
