@@ -36,6 +36,9 @@ def coterie(system, *words):
 def client(system, node, keyspace):
     listed = json.loads(coterie(system, "keyspace", "list", "--output", "json").stdout)
     number = next(one["redis_database"] for one in listed if one["name"] == keyspace)
+    if number is None:
+        number = max(one["redis_database"] or 0 for one in listed) + 1
+        coterie(system, "keyspace", "alter", keyspace, "--redis-database", str(number))
     return plain_redis(host=system.endpoints[node].split(":")[0], port=6379, db=number, decode_responses=True)
 
 

@@ -254,7 +254,7 @@ Status RestoreOldTableGrants(const ClusterChoice& cluster, const Json& users,
     return std::ranges::any_of(one.grants(), is_on_table);
   };
   if (std::ranges::none_of(access::AllPrincipals(saved), has_any)) return Ok();
-  const Status sent =
+  Status sent =
       SendDatabaseAccess(cluster, users, keyspace, /*narrow=*/false, /*only_tables=*/true);
   if (sent || sent.error().code != ErrorCode::kPermissionDenied) return sent;
   fmt::print(stderr,

@@ -17,11 +17,11 @@ class ByteReader {
       Fail();
       return {};
     }
-    const std::string_view taken(rest_.data(), size);
+    const std::string_view taken = rest_.substr(0, size);
     rest_.remove_prefix(size);
     return taken;
   }
-  /// Up to a zero byte, which is taken too.
+  /// Up to a zero byte, which it skips.
   std::string_view TakeUntilZero() {
     const std::string_view text = Take(rest_.find('\0'));
     Take(1);

@@ -13,7 +13,7 @@ std::size_t CharacterBytes(std::string_view text) {
   const std::size_t size = text.size();
   std::size_t end = 0;
   UChar32 code_point = 0;
-  U8_NEXT(bytes, end, size, code_point);
+  U8_NEXT(bytes, end, size, code_point);  // NOLINT(bugprone-inc-dec-in-conditions): ICU's macro
   return code_point < 0 ? 0 : end;
 }
 

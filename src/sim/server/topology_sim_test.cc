@@ -313,16 +313,18 @@ TEST(TopologySim, AllDataSpreadsToNewDataCenters) {
     EXPECT_EQ(cluster.Lose(location).size(), kSurvivingKeyspaces.size()) << location;
 }
 
-// The metadata spreads over the data centers, but some chunks have only a copy in the first one.
+// The metadata spreads over the data centers, but a bucket's chunks are confined to the first one.
+// A stronger redundancy would give the metadata five replicas, three of them in that data center.
 TEST(TopologySim, TheVerdictCoversChunksThatCannotSpread) {
   SurvivingCluster cluster(1, {"11123", "12345"}, 5);
   cluster.Must(1, SurvivingCluster::kS3Port,
-               {"PUT", "/single", "", {{"x-amz-coterie-redundancy", "replicas-1"}}});
-  for (int i = 0; i < 8; ++i) {
-    cluster.Must(
-        1, SurvivingCluster::kS3Port,
-        {.method = "PUT", .path = fmt::format("/single/{}", i), .body = std::string(66'000, 'x')});
-  }
+               {.method = "PUT",
+                .path = "/confined",
+                .headers = {{"x-amz-coterie-redundancy", "replicas-2"},
+                            {"x-amz-coterie-confine-to", "dc1"}}});
+  cluster.Must(1, SurvivingCluster::kS3Port,
+               {.method = "PUT", .path = "/confined/object", .body = std::string(66'000, 'x')});
+  cluster.sim().RunFor(20s);  // for a pass over the chunks
   const std::set<std::string_view> survivors = cluster.Lose("dc1");
   EXPECT_TRUE(survivors.contains("ranges"));
   EXPECT_FALSE(survivors.contains("coterie-files"));
