@@ -105,13 +105,15 @@ SqlStatus BindUnboundDefinitions(Definer& definer, const TablePtr& table) {
     add(column, !column.default_text().empty() && !column.dropped() && column.sequence() == 0);
   for (catalog::Check& check : *copy.mutable_checks()) add(check, true);
   for (catalog::Index& index : *copy.mutable_indexes()) add(index, IsComputedIndex(index));
+  // The rest of the step runs users' functions, which need the session's path again.
+  const std::string path(definer.session().settings.Get("search_path"));
   const OldTexts all = TypeDefiner::TextsOf(table, &copy);
   for (catalog::Bindings* const bindings : unbound) {
     OldTexts own = all;
     std::erase_if(own, [bindings](const auto& one) { return one.bindings != bindings; });
     *bindings = InferOldBindings(definer, *table, own);
   }
-  COT_TRY(definer.session().settings.Set("search_path", "pg_catalog"));
+  COT_TRY(definer.session().settings.Set("search_path", path));
   COT_TRY(definer.Save(std::move(copy)));
   definer.Show();
   return {};

@@ -235,8 +235,9 @@ Task<SqlResult<node::MigrationStep>> EndDefinitionsPhase(MigratedDatabase* datab
     co_return node::MigrationStep{.next = DefinitionsCursor{.fills = at.fills}.ToText()};
   }
   if (!at.fills) co_return node::MigrationStep{.next = DefinitionsCursor{.fills = true}.ToText()};
-  COT_CO_ASSIGN(const std::vector<Row> rows,
-                co_await database->Query("SELECT count(*) FROM coterie_outdated_objects"));
+  // The database's owner chooses the search_path, and this runs as a superuser.
+  constexpr char kCount[] = "SELECT pg_catalog.count(*) FROM pg_catalog.coterie_outdated_objects";
+  COT_CO_ASSIGN(const std::vector<Row> rows, co_await database->Query(kCount));
   COT_ASSERT(rows.size() == 1);
   co_return node::MigrationStep{.unconverted = static_cast<std::uint64_t>(rows[0][0].integer())};
 }

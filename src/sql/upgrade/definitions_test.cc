@@ -146,6 +146,19 @@ TEST_F(DefinitionMigration, KeepsAsciiCaseWhereUnicodeFindsDuplicates) {
   EXPECT_EQ(db.Ask("INSERT INTO plain VALUES ('É'), ('é')").state, "23505");
 }
 
+// Claim: the functions of an index find their names, also after version 9's names were bound.
+TEST_F(DefinitionMigration, KeepsThePathOfFunctions) {
+  Run(R"(CREATE FUNCTION squeeze(text) RETURNS text IMMUTABLE RETURN btrim($1);
+         CREATE FUNCTION norm(text) RETURNS text IMMUTABLE LANGUAGE plpgsql
+           AS 'BEGIN RETURN squeeze($1); END';
+         CREATE TABLE t (a text); CREATE UNIQUE INDEX u ON t (norm(a));
+         INSERT INTO t VALUES ('a'))");
+  testing::AgeCatalog(db, 9);
+  testing::Migrate(db);
+  EXPECT_EQ(Listed(), "");
+  EXPECT_EQ(db.Ask("INSERT INTO t VALUES ('a ')").state, "23505");
+}
+
 TEST_F(DefinitionMigration, ValidatesChecks) {
   Run("CREATE DOMAIN d AS text CONSTRAINT of_domain CHECK (VALUE ~ 'a');"
       "CREATE TABLE t (a d CONSTRAINT holds CHECK (a ~ 'a'), CONSTRAINT fails CHECK (a ~ 'b'));"
