@@ -10,6 +10,7 @@
 #include "sql/serve/sql_session.h"
 #include "sql/state/stored_settings.h"
 #include "sql/testing/bed.h"
+#include "sql/testing/old_catalog.h"
 
 namespace coterie::sql {
 namespace {
@@ -184,6 +185,25 @@ TEST(StoredSettings, OfEarlierReleasesAreIgnored) {
   EXPECT_TRUE(session.TakeTold().notices.empty());
   EXPECT_EQ(db.Line("SELECT count(*) FROM pg_db_role_setting"), "0");
   EXPECT_EQ(db.Ask("ALTER ROLE ALL RESET coterie.legacy_grants").error, "");
+}
+
+// The functions of a rebuilt index have the database's path and time zone, as its clients do.
+TEST(StoredSettings, ApplyToTheMigration) {
+  SecuredBed db;
+  ASSERT_EQ(db.Ask(R"(CREATE SCHEMA app; SET search_path = app; SET TimeZone = 'Asia/Tokyo';
+      CREATE FUNCTION as_date(timestamptz) RETURNS date IMMUTABLE LANGUAGE plpgsql
+        AS 'BEGIN RETURN $1::date; END';
+      CREATE FUNCTION day_of(timestamptz) RETURNS date IMMUTABLE LANGUAGE plpgsql
+        AS 'BEGIN RETURN as_date($1); END';
+      CREATE TABLE t (a timestamptz); CREATE UNIQUE INDEX u ON t (day_of(a));
+      INSERT INTO t VALUES ('2026-01-02 03:00');
+      ALTER ROLE ALL SET search_path = app; ALTER ROLE ALL SET TimeZone = 'Asia/Tokyo';
+      ALTER ROLE ALL SET default_transaction_read_only = on)")
+                .error,
+            "");
+  testing::AgeCatalog(db, 11);
+  EXPECT_EQ(testing::Migrate(db).unconverted, 0U);
+  EXPECT_EQ(db.Ask("INSERT INTO t VALUES ('2026-01-02 20:00')").state, "23505");
 }
 
 // Policies bind a role that has the keyspace, and without `admin` it cannot get around them.
