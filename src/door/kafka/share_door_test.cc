@@ -206,7 +206,6 @@ TEST_F(ShareDoorTest, HoldsSessionsToTheirEpochs) {
   EXPECT_EQ(Given(client.Ask(1, unknown)), "INVALID_REQUEST");
 }
 
-// A group can be set to begin at either end.
 TEST_F(ShareDoorTest, SaysWhereGroupsBegin) {
   KafkaClient client = Connect();
   const auto set = [&](std::string_view name, std::string_view value) {
@@ -215,11 +214,13 @@ TEST_F(ShareDoorTest, SaysWhereGroupsBegin) {
     return client.Ask(1, request)->responses.at(0).error_code;
   };
   EXPECT_EQ(set("share.auto.offset.reset", "earliest"), 0);
-  EXPECT_EQ(set("share.auto.offset.reset", "latest"), 0);
+  EXPECT_EQ(set("share.auto.offset.reset", "middle"), Code(KafkaError::kInvalidConfig));
   EXPECT_EQ(set("share.record.lock.duration.ms", "999"), Code(KafkaError::kInvalidConfig));
   DescribeConfigsRequest describe;
   describe.resources.push_back({32, "g", std::nullopt});
   describe.resources.back().configuration_keys.emplace().emplace_back("share.auto.offset.reset");
+  EXPECT_EQ(client.Ask(4, describe)->results.at(0).configs.at(0).value, "earliest");
+  EXPECT_EQ(set("share.auto.offset.reset", "latest"), 0);
   EXPECT_EQ(client.Ask(4, describe)->results.at(0).configs.at(0).value, "latest");
 }
 
