@@ -225,7 +225,7 @@ TEST(Config, NamesOfMachinesAreResolved) {
 TEST(Config, RemovedSettings) {
   const Error removed = Refusal("name = \"n1\"\nengine_cache_bytes = \"64MiB\"\n");
   EXPECT_EQ(removed.code, ErrorCode::kUnknownConfigKey);
-  EXPECT_TRUE(removed.message.contains("n.toml:2: 'engine_cache_bytes' no longer exists"))
+  EXPECT_TRUE(removed.message.contains("n.toml:3: 'engine_cache_bytes' no longer exists"))
       << removed.message;
   EXPECT_EQ(Refusal("hold_version = 11").code, ErrorCode::kInvalidConfig);
 }
