@@ -405,6 +405,9 @@ TEST_F(PeerTest, WordsOfErrorsAreRediss) {
     };
     EXPECT_EQ(ask(door_at_), ask(redis_at_)) << request;
   }
+  PeerClient client(door_at_);
+  client.Send("LOLWUT\r\n");
+  EXPECT_EQ(client.ReceiveToEnd(), "$17\r\nRedis ver. 8.8.0\n\r\n");
 }
 
 }  // namespace

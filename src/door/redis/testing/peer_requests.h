@@ -331,7 +331,6 @@ constexpr const char* kPeerRequests[] = {
     "SPUBLISH a b\r\n",
     "LATENCY HISTOGRAM nosuch\r\n",
     "LATENCY GRAPH x\r\n",
-    "LOLWUT\r\n",
     "MEMORY PURGE\r\n",
     "READONLY\r\n",
     "READWRITE\r\n",
