@@ -18,6 +18,7 @@ TEST(OldRoutes, AreReportedWhileNobodyHasConsented) {
   access::Users users{.enabled = true};
   users.users["ann"].grants = {{kMeshKeyspace, access::OneKey("policy/a"), access::kWrite}};
   Registry registry;
+  ASSERT_TRUE(testing::Commit(registry, testing::Applying("b", R"({"service":"b"})")));
   Command route = testing::Applying("a", R"({"service":"a","split":[{"service":"b"}]})");
   route.mutable_policy()->set_user("ann");
   ASSERT_TRUE(testing::Commit(registry, route));
