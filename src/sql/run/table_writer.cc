@@ -11,6 +11,7 @@
 #include "sql/catalog/large_row.h"
 #include "sql/catalog/layout.h"
 #include "sql/mutants.h"
+#include "sql/run/constraints/duplicate_key.h"
 #include "sql/run/constraints/exclusion.h"
 #include "sql/run/hooks.h"
 #include "sql/run/large_rows.h"
@@ -351,8 +352,9 @@ Task<SqlStatus> TableWriter::IndexAgain(const Batch* rows) {
       std::optional<std::string>* const there = entry.unique ? &held[entry.key] : nullptr;
       if (there != nullptr && there->has_value()) {
         COT_CO_ASSIGN(const IndexEntry other, DecodeEntry(**there));
-        if (other.row_key != (*rows)[i].back().text())
-          co_return std::unexpected(DuplicateKey(x_.session, table_, *entry.index, (*rows)[i]));
+        if (other.row_key != (*rows)[i].back().text()) {
+          co_return co_await RefuseDuplicateKey(&x_, rules_.table, entry.index, &(*rows)[i]);
+        }
       }
       if (there != nullptr) *there = entry.value;
       COT_CO_TRY(x_.work.Put(entry.key, entry.value));

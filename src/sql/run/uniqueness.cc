@@ -1,4 +1,5 @@
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 
 #include <algorithm>
 #include <set>
@@ -7,10 +8,14 @@
 #include "base/contains.h"
 #include "base/feature.h"
 #include "base/knob.h"
+#include "sql/bind/index_entry.h"
+#include "sql/catalog/definitions.h"
 #include "sql/catalog/exclusion.h"
 #include "sql/catalog/layout.h"
+#include "sql/expr/collations.h"
 #include "sql/mutants.h"
 #include "sql/run/constraints/conditional_keys.h"
+#include "sql/run/constraints/duplicate_key.h"
 #include "sql/run/constraints/exclusion.h"
 #include "sql/run/constraints/postponed_keys.h"
 #include "sql/run/large_rows.h"
@@ -18,6 +23,7 @@
 #include "sql/run/row_version.h"
 #include "sql/run/table_writer.h"
 #include "sql/scoped_assign.h"
+#include "sql/state/rights.h"
 #include "sql/state/session_state.h"
 #include "sql/state/work.h"
 
@@ -89,13 +95,42 @@ SqlError DuplicateKey(const SessionState& session, const Table& table, const cat
   std::vector<int> columns;
   Row values;
   for (const catalog::IndexPart& part : index.parts()) {
-    if (part.column() == 0) continue;
+    if (part.column() == 0) return error;
     columns.push_back(static_cast<int>(part.column()) - 1);
     values.push_back(row[part.column() - 1]);
   }
   error.detail = TextOfKey(session, table, columns, values);
   if (!error.detail.empty()) error.detail += " already exists.";
   return error;
+}
+
+Task<SqlStatus> RefuseDuplicateKey(Execution* x, TablePtr table, const catalog::Index* index,
+                                   const Row* row) {
+  SqlError error = DuplicateKey(x->session, *table, *index, *row);
+  if (!std::ranges::contains(index->parts(), 0U, &catalog::IndexPart::column))
+    co_return std::unexpected(error);
+  // An expression may reveal any column.
+  for (int i = 0; i < table->stored.columns_size(); ++i) {
+    if (!table->stored.columns(i).dropped() && !MayShowColumn(x->session, *table, i))
+      co_return std::unexpected(error);
+  }
+  const SqlResult<TableRules::Entry> rule = BindStoredIndex(x->session, table, *index);
+  if (!rule) co_return std::unexpected(error);
+  std::vector<ExprPtr> parts;
+  parts.reserve(rule->parts.size());
+  for (const ExprPtr& part : rule->parts) parts.push_back(WithoutSortKey(part));
+  Row values;
+  const SqlStatus computed = co_await x->Compute(&parts, Frame{.row = row}, &values);
+  if (!computed) co_return std::unexpected(error);
+  std::vector<std::string> names;
+  std::vector<std::string> texts;
+  for (std::size_t i = 0; i < parts.size(); ++i) {
+    names.push_back(PartOf(*table, index->parts(static_cast<int>(i))));
+    texts.push_back(values[i].is_null() ? "null" : ToText(parts[i]->type, values[i], {}));
+  }
+  error.detail =
+      fmt::format("Key ({})=({}) already exists.", fmt::join(names, ", "), fmt::join(texts, ", "));
+  co_return std::unexpected(error);
 }
 
 bool TableWriter::locks() const { return x_.work.locks_writes() && !x_.work.IsOwn(table_.prefix); }
@@ -165,8 +200,8 @@ Task<SqlStatus> TableWriter::Take(std::vector<Claim> claims, bool inserts) {
     const std::size_t before = wanted.size();
     wanted.insert(wanted.end(), claim.key);  // keys often ascend
     const bool twin = wanted.size() == before && !COT_SQL_MUTANT(kTwins);
-    if (taken || twin)
-      co_return std::unexpected(DuplicateKey(x_.session, table_, *claim.index, *claim.row));
+    if (!taken && !twin) continue;
+    co_return co_await RefuseDuplicateKey(&x_, rules_.table, claim.index, claim.row);
   }
   if (!left_over.empty()) COT_CO_TRY(co_await LockKeys(&x_, std::move(left_over)));
   co_return SqlStatus();
@@ -282,7 +317,7 @@ Task<SqlStatus> TableWriter::RefuseTaken(const catalog::Index* index, std::vecto
                                          const Batch* rows) {
   COT_CO_ASSIGN(const std::optional<std::size_t> taken, co_await FirstTaken(std::move(keys)));
   if (!taken) co_return SqlStatus();
-  co_return std::unexpected(DuplicateKey(x_.session, table_, *index, (*rows)[*taken]));
+  co_return co_await RefuseDuplicateKey(&x_, rules_.table, index, &(*rows)[*taken]);
 }
 
 Task<SqlStatus> TableWriter::RefuseTaken(const std::vector<Record>* records, const Batch* rows) {

@@ -4,7 +4,7 @@
 #include <utility>
 
 #include "base/assert.h"
-#include "sql/run/table_writer.h"
+#include "sql/run/constraints/duplicate_key.h"
 #include "sql/state/session_state.h"
 #include "sql/state/work.h"
 
@@ -35,7 +35,12 @@ Task<SqlError> ConditionalKeys::Explain(SessionState* session, SqlError error) {
     for (auto value = values->begin(); first != last; ++first, ++value) {
       if (!value->has_value()) continue;
       session->activity.DiscardWrites();
-      co_return DuplicateKey(*session, *table_, *first->index, rows_[first->row]);
+      const Row none;
+      Execution x({.world = session->database.world(), .work = reader, .session = *session}, none,
+                  session->MakeContext());
+      const SqlStatus refused =
+          co_await RefuseDuplicateKey(&x, table_, first->index, &rows_[first->row]);
+      co_return refused.error();
     }
   }
   co_return error;

@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "sql/catalog/layout.h"
+#include "sql/run/constraints/duplicate_key.h"
 #include "sql/run/locking.h"
 #include "sql/run/table_writer.h"
 #include "sql/state/session_state.h"
@@ -93,8 +94,8 @@ Task<SqlStatus> PostponedKeys::VerifyRows(const std::vector<PostponedRow>* rows)
     COT_CO_TRY(co_await FindExistingKeys(&x_.work, &before_, std::move(keys), &taken));
   for (const PostponedRow& row : *rows) {
     for (const Key& one : row.keys) {
-      if (taken.contains(one.key))
-        co_return std::unexpected(DuplicateKey(x_.session, *row.table, *one.index, row.row));
+      if (!taken.contains(one.key)) continue;
+      co_return co_await RefuseDuplicateKey(&x_, row.table, one.index, &row.row);
     }
   }
   co_return SqlStatus();

@@ -10,6 +10,7 @@
 #include "sql/catalog/inverted_layout.h"
 #include "sql/catalog/layout.h"
 #include "sql/catalog/vector_layout.h"
+#include "sql/run/constraints/duplicate_key.h"
 #include "sql/run/constraints/first_duplicate.h"
 #include "sql/run/large_rows.h"
 #include "sql/run/locking.h"
@@ -282,10 +283,10 @@ Task<SqlStatus> TableLoader::RefuseDuplicate(std::size_t stream, std::string val
   }
   Row row(table_.types.size());
   if (stored) COT_CO_TRY(ReadRow(table_, *stored, row));
-  SqlError error = DuplicateKey(x_.session, table_, *index, row);
+  SqlStatus refused = co_await RefuseDuplicateKey(&x_, rules_.table, index, &row);
   // A repeated primary key has kept the row from being written.
-  if (!stored) error.detail.clear();
-  co_return std::unexpected(std::move(error));
+  if (!stored) refused.error().detail.clear();
+  co_return refused;
 }
 
 // -- TableWriter's part ------------------------------------------------------------------
