@@ -11,8 +11,9 @@ namespace coterie::sql {
 namespace {
 
 constexpr std::string_view kAwaitsMigrationHint =
-    "Retry the transaction. `coterie upgrade status` shows the migration. If the object is still "
-    "in coterie_outdated_objects after that, drop it.";
+    "Retry the transaction. `coterie upgrade status` shows the migration. A prepared transaction "
+    "can hold it up, even one that has written another table: see pg_prepared_xacts. If there is "
+    "none and the object stays in coterie_outdated_objects, run REINDEX TABLE or drop the object.";
 
 }  // namespace
 
