@@ -206,6 +206,38 @@ TEST(StoredSettings, ApplyToTheMigration) {
   EXPECT_EQ(db.Ask("INSERT INTO t VALUES ('2026-01-02 20:00')").state, "23505");
 }
 
+// Each table's functions have its own owner's settings.
+TEST(StoredSettings, OfTheOwnerApplyToTheMigration) {
+  SecuredBed db;
+  ASSERT_EQ(db.Ask(R"(CREATE FUNCTION day_of(timestamptz) RETURNS date IMMUTABLE LANGUAGE plpgsql
+        AS 'BEGIN RETURN $1::date; END';
+      CREATE TABLE t (a timestamptz); CREATE UNIQUE INDEX ON t (day_of(a));
+      CREATE TABLE utc (a timestamptz); CREATE UNIQUE INDEX ON utc (day_of(a));
+      INSERT INTO utc VALUES ('2026-01-02 20:00');
+      SET LOCAL TimeZone = 'Asia/Tokyo'; INSERT INTO t VALUES ('2026-01-02 03:00');
+      ALTER TABLE t OWNER TO north; ALTER ROLE north SET TimeZone = 'Asia/Tokyo')")
+                .error,
+            "");
+  testing::AgeCatalog(db, 11);
+  EXPECT_EQ(testing::Migrate(db).unconverted, 0U);
+  EXPECT_EQ(db.Ask("INSERT INTO utc VALUES ('2026-01-02 03:00')").state, "23505");
+  EXPECT_EQ(db.Ask("SET TimeZone = 'Asia/Tokyo'; INSERT INTO t VALUES ('2026-01-02 20:00')").state,
+            "23505");
+}
+
+// An expression may reveal any column, so its value is shown only to who may read them all.
+TEST(DuplicateKeys, ShowExpressionsOnlyToReaders) {
+  SecuredBed db;
+  ASSERT_EQ(db.Ask("CREATE TABLE t (a text, b text); CREATE UNIQUE INDEX ON t (lower(a));"
+                   "INSERT INTO t VALUES ('x'); GRANT INSERT, SELECT (b) ON t TO north")
+                .error,
+            "");
+  EXPECT_EQ(db.Ask("INSERT INTO t VALUES ('X')").detail, "Key (lower(a))=(x) already exists.");
+  const auto hidden = db.Ask("SET LOCAL ROLE north; INSERT INTO t VALUES ('X')");
+  EXPECT_EQ(hidden.state, "23505");
+  EXPECT_EQ(hidden.detail, "");
+}
+
 // Policies bind a role that has the keyspace, and without `admin` it cannot get around them.
 TEST(RowSecurity, BindsHoldersOfTheKeyspace) {
   SecuredBed db;

@@ -5,7 +5,6 @@
 #include <algorithm>
 #include <iterator>
 #include <optional>
-#include <tuple>
 #include <utility>
 
 #include "sql/catalog/layout.h"
@@ -13,8 +12,6 @@
 #include "sql/serve/database_keyspaces.h"
 #include "sql/serve/schema_change.h"
 #include "sql/serve/server.h"
-#include "sql/state/stored_settings.h"
-#include "sql/types/texts.h"
 
 namespace coterie::sql {
 
@@ -30,27 +27,6 @@ Task<Status> ProbeCatalog(node::RangeTransaction* transaction, bool* has_catalog
   catalog::Version parsed;
   *has_catalog = version && parsed.ParseFromString(*version) && parsed.number() > 0;
   co_return Ok();
-}
-
-/// Users' functions have computed the stored entries with these. A timeout or a read-only default
-/// must not reach the migration.
-void ApplyResultSettings(SessionState& session) {
-  constexpr std::string_view kNames[] = {"search_path",
-                                         "timezone",
-                                         "datestyle",
-                                         "intervalstyle",
-                                         "bytea_output",
-                                         "extra_float_digits",
-                                         "default_text_search_config"};
-  for (const std::string_view database :
-       {kAllDatabases, std::string_view(session.start.database)}) {
-    const catalog::DatabaseSecurity record = DatabaseSecurityIn(VisibleUsers(session), database);
-    for (const catalog::DatabaseSecurity::Setting& one : record.settings()) {
-      // A client's session ignores an invalid value too.
-      if (one.role() == kAllRoles && std::ranges::contains(kNames, ToLower(one.name())))
-        std::ignore = session.settings.Set(one.name(), one.value());
-    }
-  }
 }
 
 Task<SqlStatus> FetchAllRows(SqlSession* session, std::string text, std::vector<Row>* out) {
@@ -123,7 +99,6 @@ SqlSession& MigratedDatabase::session() {
   start.process = process_;
   session_ = std::make_unique<SqlSession>(database_, std::move(start));
   session_->state().migrates = true;
-  ApplyResultSettings(session_->state());
   // Clients queue behind a waiting request for a table lock, so it gives up and is retried.
   const bool is_set = session_->Set("lock_timeout", "2s").has_value() &&
                       session_->Set("application_name", "migration").has_value();

@@ -33,10 +33,14 @@ enum class RebuildMode : std::uint8_t {
   kOnline,         ///< only begins it
 };
 
+bool EnforcesConstraint(const catalog::Index& index) {
+  return index.unique() || index.deferrable() || IsExclusion(index);
+}
+
 /// While such an index lacked entries, writers could break its constraint. That of a partitioned
 /// table has no entries to wait for.
 bool MustRebuildAtOnce(const Table& table, const catalog::Index& index) {
-  return index.unique() || index.deferrable() || IsExclusion(index) || table.is_partitioned();
+  return EnforcesConstraint(index) || table.is_partitioned();
 }
 
 bool NeedsRebuild(SessionState& session, const Catalog::Index& found) {
@@ -135,21 +139,26 @@ Task<SqlStatus> EndOnlineRebuild(Definer* definer, Oid oid, std::uint32_t storag
   co_return definer->Save(std::move(copy));
 }
 
-/// Tries the modes in their order, until one fits the rows.
-Task<SqlStatus> RebuildInSomeMode(MigratedDatabase* database, Catalog::Index found) {
+/// Tries the modes in their order, until one fits the rows. False: the index is as it was.
+Task<SqlResult<bool>> RebuildInSomeMode(MigratedDatabase* database, Catalog::Index found) {
   const catalog::Index& index = *found.index;
+  bool is_violated = false;
   for (const RebuildMode mode :
        {RebuildMode::kAtOnce, RebuildMode::kAtOnceInAscii, RebuildMode::kOnline}) {
     if (mode != RebuildMode::kOnline && !MustRebuildAtOnce(*found.table, index)) continue;
     if (mode == RebuildMode::kAtOnceInAscii && (index.unicode_case() || !IsComputedIndex(index)))
       continue;
+    // An expression that fails would leave the index without the entries that refuse duplicates.
+    if (mode == RebuildMode::kOnline && EnforcesConstraint(index) && !is_violated) break;
     const auto rebuild = [oid = index.oid(), mode](Definer* definer) {
       return RebuildOldIndex(definer, oid, mode);
     };
     const SqlStatus done = co_await database->Change(rebuild);
-    if (done || !IsPermanentFailure(done.error())) co_return done;
+    if (done) co_return true;
+    if (!IsPermanentFailure(done.error())) co_return std::unexpected(done.error());
+    is_violated = done.error().Is("23505") || done.error().Is("23P01");
   }
-  co_return SqlStatus();
+  co_return false;
 }
 
 /// Leaves the inline view, or the generated columns, that may have other words to the later steps.
@@ -178,8 +187,7 @@ Task<SqlResult<bool>> RenewOldIndex(MigratedDatabase* database, Oid index) {
   if (!NeedsRebuild(session.state(), old)) co_return false;
   // It would stay outdated.
   if (!session.state().catalog->has_postgres_words() && DependsOnWords(*old.index)) co_return false;
-  COT_CO_TRY(co_await RebuildInSomeMode(database, old));
-  co_return true;
+  co_return co_await RebuildInSomeMode(database, old);
 }
 
 Task<SqlStatus> FillRenewedIndex(MigratedDatabase* database, Oid index, std::uint32_t storage) {
@@ -192,7 +200,8 @@ Task<SqlStatus> FillRenewedIndex(MigratedDatabase* database, Oid index, std::uin
 }
 
 // The previous release follows the database's mark at once, so the same commit has to stop its
-// reads of the indexes that have other words.
+// reads of the indexes that have other words. A prepared writer of one such table therefore holds
+// up all of them: no commit may change its table's definition.
 Task<SqlStatus> AdoptPostgresWords(Definer* definer) {
   const CatalogPtr before = definer->before();
   if (before->has_postgres_words()) co_return SqlStatus();

@@ -7,20 +7,27 @@
 #include <charconv>
 #include <cstddef>
 #include <cstdint>
+#include <set>
 #include <string_view>
+#include <tuple>
 #include <utility>
 #include <vector>
 
+#include "sql/catalog/acl.h"
 #include "sql/catalog/building.h"
 #include "sql/catalog/inheritance.h"
 #include "sql/catalog/old_definitions.h"
+#include "sql/catalog/type_nesting.h"
 #include "sql/define/tables/table_commands.h"
 #include "sql/define/tables/table_drafts.h"
 #include "sql/define/tables/writer_locks.h"
 #include "sql/define/type_definer.h"
+#include "sql/define/violations.h"
 #include "sql/state/prepared.h"
 #include "sql/state/rights.h"
+#include "sql/state/stored_settings.h"
 #include "sql/types/extensions/extension.h"
+#include "sql/types/texts.h"
 
 namespace coterie::sql {
 
@@ -50,6 +57,38 @@ std::vector<Oid> NextOldEntries(const Catalog& catalog, Oid last) {
   return out;
 }
 
+/// Gives users' functions the settings that they would have in a new session of the role. A timeout
+/// or a read-only default must not reach the migration.
+void UseResultSettingsOf(RoleId role, SessionState& session) {
+  constexpr std::string_view kNames[] = {"search_path",
+                                         "timezone",
+                                         "datestyle",
+                                         "intervalstyle",
+                                         "bytea_output",
+                                         "extra_float_digits",
+                                         "default_text_search_config"};
+  for (const std::string_view name : kNames) std::ignore = session.settings.Reset(name);
+  const catalog::DatabaseSecurity records[] = {
+      DatabaseSecurityIn(VisibleUsers(session), kAllDatabases),
+      DatabaseSecurityIn(VisibleUsers(session), session.start.database)};
+  for (const RoleId whose : {kAllRoles, role}) {
+    for (const catalog::DatabaseSecurity& record : records) {
+      for (const catalog::DatabaseSecurity::Setting& one : record.settings()) {
+        // A client's session ignores an invalid value too.
+        if (one.role() == whose && std::ranges::contains(kNames, ToLower(one.name())))
+          std::ignore = session.settings.Set(one.name(), one.value());
+      }
+    }
+  }
+}
+
+/// Whose rights the functions in the entry's definitions run with.
+RoleId OwnerOfOldEntry(const Catalog& catalog, Oid entry) {
+  if (const TablePtr table = catalog.Find(entry)) return OwnerOf(table->stored.security());
+  const DomainPtr domain = catalog.FindDomain(entry);
+  return domain != nullptr ? OwnerOf(domain->security()) : kAllRoles;
+}
+
 /// Null: it is gone, or another node has converted it.
 template <class Checks>
 catalog::Check* ConvertCheckAmong(Checks* checks, Oid oid, const Table* table, bool is_violated) {
@@ -63,6 +102,55 @@ catalog::Check* ConvertCheckAmong(Checks* checks, Oid oid, const Table* table, b
   return &*check;
 }
 
+/// Reads each value of the types from its text again, which applies the checks of all domains in
+/// it.
+std::vector<Violation> RereadingQueries(const Definer& definer, const Table& table,
+                                        const std::set<Oid>& types) {
+  std::vector<Violation> out;
+  if (!table.is_table() || table.stored.unpopulated()) return out;
+  for (const catalog::Column& column : table.stored.columns()) {
+    if (column.dropped() || !types.contains(column.type())) continue;
+    // No schema of a user can have this name.
+    catalog::Bindings bound;
+    catalog::Bindings::Name& type = *bound.add_names();
+    type.set_kind("t");
+    type.set_oid(column.type());
+    type.add_words("pg_column");
+    type.add_words("own");
+    out.push_back(
+        {.query = fmt::format("SELECT 1 FROM ONLY {0} WHERE {1}::text::pg_column.own::text IS NULL "
+                              "AND {1}::text IS NOT NULL LIMIT 1",
+                              definer.NameOf(table.stored), Quoted(column.name())),
+         .error = {.state = "0A000", .message = "a value cannot be read from its text"},
+         .bindings = BindingsWithTable(std::move(bound), table.stored, *definer.before())});
+  }
+  return out;
+}
+
+/// For a domain within arrays, rows or ranges, which ALTER DOMAIN refuses to validate.
+Task<SqlStatus> ValidateNestedDomain(Definer* definer, const catalog::Domain* domain,
+                                     const catalog::Check* check) {
+  const CatalogPtr before = definer->before();
+  const std::set<Oid> types = TypesContaining(*before, domain->oid());
+  for (const auto& entry : before->tables()) {
+    const TablePtr table = entry.second;
+    const std::vector<Violation> queries = RereadingQueries(*definer, *table, types);
+    if (queries.empty()) continue;
+    COT_CO_TRY(co_await CheckNoPreparedWriter(definer, table->oid()));
+    const TableChange change{
+        .old = table->stored, .now = table->stored, .rebuilds = false, .verifies = true};
+    COT_CO_TRY(co_await KeepWritersOut(&definer->session(), &definer->work(), change));
+    SqlStatus verified = co_await definer->Verify(&queries);
+    if (verified) continue;
+    SqlError& error = verified.error();
+    if (error.Is("23514") &&
+        (error.constraint != check->name() || error.datatype != domain->name()))
+      error.state = "0A000";  // another check hides whether this one holds
+    co_return verified;
+  }
+  co_return SqlStatus();
+}
+
 Task<SqlStatus> ConvertDomainCheck(Definer* definer, Oid entry, Oid oid, bool is_violated) {
   catalog::Domain domain = *definer->current().FindDomain(entry);
   const catalog::Check* const check =
@@ -73,7 +161,9 @@ Task<SqlStatus> ConvertDomainCheck(Definer* definer, Oid entry, Oid oid, bool is
   definer->Show();
   const UserSwitch owner(definer->session(), domain.security(), /*restricted=*/true);
   TypeDefiner types(definer);
-  co_return co_await types.ValidateDomain(entry, check);
+  const SqlStatus validated = co_await types.ValidateDomain(entry, check);
+  if (validated || !validated.error().Is("0A000")) co_return validated;
+  co_return co_await ValidateNestedDomain(definer, &domain, check);
 }
 
 Task<SqlStatus> ConvertCheck(Definer* definer, Oid entry, Oid oid, bool is_violated) {
@@ -94,15 +184,19 @@ Task<SqlStatus> ConvertCheck(Definer* definer, Oid entry, Oid oid, bool is_viola
   co_return co_await drafts.Finish();
 }
 
-Task<SqlStatus> MigrateCheck(MigratedDatabase* database, Oid entry, Oid check) {
+/// A check that cannot be evaluated stays valid and outdated, and the next pass tries it again.
+Task<SqlStatus> MigrateCheck(MigratedDatabase* database, Oid entry, Oid check,
+                             std::uint64_t* converted) {
   bool is_violated = false;
   const auto convert = [&](Definer* definer) {
     return ConvertCheck(definer, entry, check, is_violated);
   };
-  const SqlStatus validated = co_await database->Change(convert);
-  if (validated || !IsPermanentFailure(validated.error())) co_return validated;
-  is_violated = true;
-  co_return co_await database->Change(convert);
+  SqlStatus done = co_await database->Change(convert);
+  is_violated = !done && done.error().Is("23514");
+  if (is_violated) done = co_await database->Change(convert);
+  if (done) ++*converted;
+  if (!done && IsPermanentFailure(done.error())) co_return SqlStatus();
+  co_return done;
 }
 
 /// A check that holds for the rows whose stored value is what the column gives now.
@@ -187,8 +281,7 @@ Task<SqlStatus> FillAndValidate(MigratedDatabase* database, Oid entry, std::uint
   if (table != nullptr && HasUnboundDefinitions(table->stored)) co_return SqlStatus();
   for (const catalog::Check& check : table != nullptr ? table->stored.checks() : domain->checks()) {
     if (!IsOutdated(table.get(), check)) continue;
-    COT_CO_TRY(co_await MigrateCheck(database, entry, check.oid()));
-    ++*converted;
+    COT_CO_TRY(co_await MigrateCheck(database, entry, check.oid(), converted));
   }
   if (table == nullptr) co_return SqlStatus();
   for (const catalog::Index& index : table->stored.indexes()) {
@@ -235,7 +328,6 @@ Task<SqlResult<node::MigrationStep>> EndDefinitionsPhase(MigratedDatabase* datab
     co_return node::MigrationStep{.next = DefinitionsCursor{.fills = at.fills}.ToText()};
   }
   if (!at.fills) co_return node::MigrationStep{.next = DefinitionsCursor{.fills = true}.ToText()};
-  // The database's owner chooses the search_path, and this runs as a superuser.
   constexpr char kCount[] = "SELECT pg_catalog.count(*) FROM pg_catalog.coterie_outdated_objects";
   COT_CO_ASSIGN(const std::vector<Row> rows, co_await database->Query(kCount));
   COT_ASSERT(rows.size() == 1);
@@ -290,6 +382,7 @@ Task<SqlResult<node::MigrationStep>> MigrateDefinitions(MigratedDatabase* databa
   const auto convert = at.fills ? FillAndValidate : UnblockWriters;
   std::uint64_t converted = 0;
   for (const Oid entry : entries) {
+    UseResultSettingsOf(OwnerOfOldEntry(*catalog, entry), database->session().state());
     SqlStatus done = co_await convert(database, entry, &converted);
     COT_CO_TRY(at.SkipIfHeld(std::move(done)));
   }

@@ -159,6 +159,55 @@ TEST_F(DefinitionMigration, KeepsThePathOfFunctions) {
   EXPECT_EQ(db.Ask("INSERT INTO t VALUES ('a ')").state, "23505");
 }
 
+// Claim: where a function fails only in the job, its constraints admit no row that they refused.
+TEST_F(DefinitionMigration, KeepsConstraintsWhoseFunctionsFail) {
+  Run(R"(CREATE SCHEMA app; SET search_path = public, app;
+         CREATE FUNCTION app.squeeze(text) RETURNS text IMMUTABLE RETURN btrim($1);
+         CREATE FUNCTION norm(text) RETURNS text IMMUTABLE LANGUAGE plpgsql
+           AS 'BEGIN RETURN squeeze($1); END';
+         CREATE TABLE t (a text CONSTRAINT c CHECK (norm(a) <> ''));
+         CREATE UNIQUE INDEX u ON t (norm(a)); INSERT INTO t VALUES ('a'))");
+  testing::AgeCatalog(db, 11);
+  testing::Migrate(db);
+  EXPECT_EQ(testing::Migrate(db).converted, 0U);
+  EXPECT_EQ(Listed(), "check,c,not converted;index,u,not converted");
+  EXPECT_EQ(db.Ask("INSERT INTO t VALUES ('a ')").state, "40001");
+  Run("REINDEX TABLE t");
+  EXPECT_EQ(db.Ask("INSERT INTO t VALUES ('a ')").state, "23505");
+  Run("ALTER FUNCTION norm SET search_path = app");
+  EXPECT_EQ(testing::Migrate(db).unconverted, 0U);
+}
+
+TEST_F(DefinitionMigration, ValidatesDomainsWithinOtherTypes) {
+  Run(R"(CREATE FUNCTION ok(text) RETURNS bool IMMUTABLE RETURN true;
+         CREATE DOMAIN dm AS text CHECK (VALUE ~ '^a'); CREATE TYPE pair AS (n int, x dm);
+         CREATE DOMAIN bad AS text CONSTRAINT holds CHECK (VALUE ~ 'a')
+           CONSTRAINT fails CHECK (ok(VALUE));
+         CREATE TABLE dt (y dm[], p pair, x dm); CREATE TABLE bt (y bad[]);
+         INSERT INTO dt VALUES ('{a,NULL}', '(1,a)', 'a'), (NULL, NULL, NULL);
+         INSERT INTO bt VALUES ('{a,ab}');
+         CREATE OR REPLACE FUNCTION ok(text) RETURNS bool IMMUTABLE RETURN $1 = 'a')");
+  testing::AgeCatalog(db, 11);
+  testing::Migrate(db);
+  EXPECT_EQ(Listed(), "domain check,fails,violated check;domain check,holds,not converted");
+  EXPECT_EQ(db.Line("SELECT conname FROM pg_constraint WHERE NOT convalidated"), "fails");
+  Run("DELETE FROM bt; ALTER DOMAIN bad DROP CONSTRAINT fails;"
+      "ALTER DOMAIN bad ADD CONSTRAINT fails CHECK (ok(VALUE)) NOT VALID");
+  EXPECT_EQ(testing::Migrate(db).unconverted, 0U);
+}
+
+TEST_F(DefinitionMigration, NamesTheKeyOfADuplicate) {
+  Run("CREATE TABLE t (n int, name text); CREATE INDEX u ON t (n, lower(name));"
+      "INSERT INTO t VALUES (1, 'x'), (1, 'X'), (1, 'y')");
+  MakeIndexUnique("t");
+  testing::AgeCatalog(db, 9);
+  testing::Migrate(db);
+  constexpr std::string_view kDetail = "Key (n, lower(name))=(1, x) already exists.";
+  EXPECT_EQ(db.Ask("REINDEX INDEX u").detail, kDetail);
+  EXPECT_EQ(db.Ask("INSERT INTO t VALUES (1, 'X')").detail, kDetail);
+  EXPECT_EQ(db.Ask("UPDATE t SET name = 'X' WHERE name = 'y'").detail, kDetail);
+}
+
 TEST_F(DefinitionMigration, ValidatesChecks) {
   Run("CREATE DOMAIN d AS text CONSTRAINT of_domain CHECK (VALUE ~ 'a');"
       "CREATE TABLE t (a d CONSTRAINT holds CHECK (a ~ 'a'), CONSTRAINT fails CHECK (a ~ 'b'));"
