@@ -49,7 +49,7 @@ def a_bad_block_stops_what_it_is_part_of_and_nothing_else():
                 claim(found == values[key], f"{key} of database {database} is read at n2", found)
             found, error = attempt(demo, "n2", MAIN, "GET", key)
             claim(error is not None or found == values[key], f"{key} of main is read at n2, or not at all", found)
-        wait_for("it is told", lambda: "state_damaged" in demo.conditions("n2"), evidence=lambda: demo.conditions("n2"))
+        wait_for("n2 reports the damage", lambda: "state_damaged" in demo.conditions("n2"), evidence=lambda: demo.conditions("n2"))
         for key in keys[::20]:
             for database in (CART, MAIN, LOCK):
                 at = "n1" if database == MAIN else "n2"  # who reads main at n2 is refused, with the reason
