@@ -337,5 +337,15 @@ TEST_F(DefinitionMigration, GivesTrigramIndexesBothLetterSets) {
   }
 }
 
+// Claim: a call of an old function keeps its meaning although a built-in one now has that name.
+TEST(OldFunctions, HideNewerBuiltIns) {
+  testing::Bed db;
+  ASSERT_EQ(db.Line("CREATE FUNCTION family(int) RETURNS int LANGUAGE sql AS 'SELECT $1 + 1'"), "");
+  testing::AgeCatalog(db, 10);
+  EXPECT_EQ(db.Line("SELECT family('1')"), "2");
+  testing::Migrate(db);
+  EXPECT_EQ(db.Line("SELECT family('1'), family('::1'::inet)"), "2,6");
+}
+
 }  // namespace
 }  // namespace coterie::sql
